@@ -201,6 +201,7 @@ class Download:
         self._examined_count = 0  # the first of `_unread` that are here, or are being fetched ahead
         self._fetched: Final[deque[Bytes]] = deque()  # verified bytes that come before all of `_unread`
         self._added_bytes = 0
+        self._has_appends = False
         self._small_count = 0  # blobs below one piece that were begun: an appended object may have thousands
         self._position = 0  # bytes that were returned
         self._client: Final = ClientPace()
@@ -211,6 +212,7 @@ class Download:
 
     def read(self, body: Body, start: int, stop: int) -> Stream:
         """Add bytes [start, stop) of a body. See `read_body`."""
+        self._has_appends |= isinstance(body, AppendedBody)
         return self._add(cut_body(self._ports, body, start, stop), max(stop - start, 0))
 
     def read_range(self, blob_range: BlobRange) -> Stream:
@@ -248,6 +250,8 @@ class Download:
             if self._position and self._ports.downloads.nursery is not None:
                 await self._look_ahead(self._ports.downloads.nursery)
             piece = await self._next(size)
+            if self._has_appends and len(piece) < limits.read_joined_bytes:
+                piece = await self._join(piece, min(size, stop - self._position))
         except BaseException:
             self.close()  # the client counts as waiting for this piece, so its fetches would never be discarded
             self._ports.downloads.leave(self)
@@ -273,6 +277,14 @@ class Download:
             except Unavailable as error:
                 self._cut_error = error
         return False
+
+    async def _join(self, first: Bytes, size: int) -> Bytes:
+        """Add the next bytes, up to `size` in all: sending a short append by itself costs more than reading it."""
+        pieces, length = [first], len(first)
+        while length < min(size, limits.read_joined_bytes) and len(pieces) < limits.read_appends_max:
+            pieces.append(await self._next(size - length))
+            length += len(pieces[-1])
+        return b"".join(pieces)
 
     async def _next(self, size: int) -> Bytes:
         if not self._fetched:

@@ -228,6 +228,7 @@ read_ahead_factor: Final = 8  # A download prefetches this many times that sum, 
 read_ahead_from_bytes: Final = read_piece_bytes  # A client has read this much before anything is fetched ahead.
 read_ahead_bytes_max: Final = 3 * blob_bytes_max  # How far ahead of one download a prefetched blob may begin.
 read_appends_max: Final = 64  # Appends that a download looks up or reads before other requests have their turn.
+read_joined_bytes: Final = 64 * KIB  # A download joins short appends until it has this much to send.
 read_ahead_blobs_max: Final = 64  # Blobs that one download prefetches.
 read_ahead_all_bytes_max: Final = 64 * MIB  # The prefetched data of all downloads of a node.
 read_ahead_idle_seconds: Final = 5.0  # What was fetched ahead is dropped when the client reads nothing for this long.

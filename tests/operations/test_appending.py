@@ -360,6 +360,18 @@ async def test_a_read_of_many_cached_appends_lets_other_requests_run(bucket, mon
     assert len(set(turns_at_reads)) > 2
 
 
+async def test_short_appends_are_sent_together_in_pieces_of_a_bounded_size(bucket, monkeypatch):
+    for name, value in (("read_appends_max", 3), ("read_joined_bytes", 5), ("read_piece_bytes", 8)):
+        monkeypatch.setattr(limits, name, value)
+    monkeypatch.setattr(limits, "read_piece_bytes_max", 8)
+    data = b""
+    for added in (b"a", b"b", b"c", b"dd", b"eee", b"f", b"0123456789", b"gg"):
+        await append(bucket, len(data), added)
+        data += added
+    pieces = get.read_body(bucket.services.ports, row(bucket, "k").body, 0, len(data) - 1)
+    assert [bytes(piece) async for piece in pieces] == [b"abc", b"ddeee", b"f0123456", b"789g"]
+
+
 async def test_a_quota_counts_what_is_added(bucket, monkeypatch):
     monkeypatch.setattr(limits, "quota_early_bytes_min", 3)
     registry = bucket.services.ports.registry
