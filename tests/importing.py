@@ -50,6 +50,7 @@ class Old:
         self.names = ["photos"]
         self.order: Any = None  # of the listing
         self.lists_details = False
+        self.blind_spots: list[str] = []
         self.reads: list[str] = []
         self.before_read: Any = None
         self._count = 0
@@ -73,6 +74,9 @@ class Old:
 
     async def notes(self) -> list[str]:
         return []
+
+    async def comparison_notes(self) -> list[str]:
+        return self.blind_spots
 
     async def bucket_names(self) -> list[str]:
         return self.names

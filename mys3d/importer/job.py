@@ -120,7 +120,8 @@ class Job:
             self._add(job.position, notes + ([] if iam is None else await self._setup.plan_iam(iam)))
             await progress.change(replace(progress.job, phase=Phase.PLANNED, plan=progress.job.walk))
             return
-        findings = [] if iam is None else await self._setup.compare_iam(iam)
+        findings = [Finding(Verdict.NOTE, "source", "", text) for text in await self._source.comparison_notes()]
+        findings += [] if iam is None else await self._setup.compare_iam(iam)
         if not job.options.buckets:
             former = partial(imported.bucket_names, source=imported.digest(self._source.identity))
             gone = sorted(set(await self._ports.registry.scan(former)) - set(names))

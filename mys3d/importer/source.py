@@ -87,6 +87,10 @@ class Source(Protocol):
         """Sentences about the source as a whole, for the plan."""
         ...
 
+    async def comparison_notes(self) -> list[str]:
+        """Those of the notes that say what a comparison cannot see, for its result."""
+        ...
+
     async def bucket_names(self) -> list[str]:
         """Sorted. Raises Unusable if they cannot be listed."""
         ...

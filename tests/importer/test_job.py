@@ -28,6 +28,11 @@ async def test_a_plan_changes_nothing_and_names_what_is_left_out(move):
     assert move.findings("left-out") == {"b": "The version v2 is not imported. It is encrypted with SSE-C."}
 
 
+async def test_the_result_says_what_the_comparison_could_not_see(move):
+    move.old.blind_spots = ["Some keys are hidden."]
+    assert (await move.run(), move.findings("note")) == ({}, {"": "Some keys are hidden."})
+
+
 @pytest.mark.slow
 async def test_nothing_expires_until_an_import_ends_without_differences(move):
     move.old.documents = {"lifecycle": EXPIRY}

@@ -64,10 +64,13 @@ class LiveStore:
         self._foreign_classes: Final[set[str]] = set()  # that its listings have shown
 
     async def notes(self) -> list[str]:
-        notes = [_HIDDEN_KEYS] if self._maker is Maker.MINIO and not await self._finds_hidden_keys() else []
+        notes = await self.comparison_notes()
         if self._foreign_classes:
-            notes.append(Message("import_source.foreign-classes", names=tuple(sorted(self._foreign_classes))))
-        return list(map(str, notes))
+            notes.append(str(Message("import_source.foreign-classes", names=tuple(sorted(self._foreign_classes)))))
+        return notes
+
+    async def comparison_notes(self) -> list[str]:
+        return [str(_HIDDEN_KEYS)] if self._maker is Maker.MINIO and not await self._finds_hidden_keys() else []
 
     async def _finds_hidden_keys(self) -> bool:
         """Raises Unavailable."""

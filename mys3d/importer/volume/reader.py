@@ -64,6 +64,9 @@ class Volume:
         except Unreadable as error:
             return [str(Message("import_volume.uploads-unknown", why=message_of(error)))]
 
+    async def comparison_notes(self) -> list[str]:
+        return []
+
     async def bucket_names(self) -> list[str]:
         try:
             return await trio.to_thread.run_sync(self._drive.bucket_names)
