@@ -135,7 +135,7 @@ async def decompressed(source: Source, reserve: Callable[[int], Awaitable[None]]
     while len(first) < _MAGIC_BYTES and (piece := await source.read()):
         first += piece
     if _UNSUPPORTED.match(first):
-        why = "An archive that is compressed with LZ4, xz or bzip2 is not supported. Use gzip, zstd or S2"
+        why = "An archive that is compressed with LZ4, xz or bzip2 is not supported. Use gzip, zstd or S2."
         raise S3Error("NotImplemented", why, Header="x-amz-meta-snowball-auto-extract")
     kind: _Format | None = None
     if first.startswith(_GZIP):

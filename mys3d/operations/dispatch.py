@@ -355,7 +355,8 @@ def explained(error: S3Error, request: Request, domains: tuple[str, ...]) -> S3E
     message = error.message
     header = error.fields.get("Header", "")
     if error.code == "NotImplemented" and header not in message:
-        message = f"{message or errors.CATALOGUE[error.code].message}: {header}"
+        message = message or errors.CATALOGUE[error.code].message
+        message += f" This concerns the header {header}." if message.endswith(".") else f": {header}"
     missing = [name for name in _FIELDS.get(error.code, ()) if name not in error.fields]
     if not missing and message == error.message:
         return error

@@ -281,3 +281,8 @@ async def test_bytes_are_counted_as_clients_see_them(bucket: Any) -> None:
     ports = bucket.services.ports
     assert (await contents.count_contents(ports, calls.CountContents("photos"))).bytes_count == len(LONG)
     assert usage.census(ports.registry.view()).total.bytes_count == len(LONG)
+
+
+async def test_a_refusal_that_is_a_sentence_names_its_header_in_another(bucket: Any) -> None:
+    refused = await bucket("PUT", "/photos/k", b"x", {"x-amz-server-side-encryption": "aws:kms:dsse"})
+    assert refused.message.endswith("use aws:kms. This concerns the header x-amz-server-side-encryption.")

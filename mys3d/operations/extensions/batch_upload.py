@@ -129,7 +129,13 @@ class _Upload:
         headers = body.verify()
         if not self._decided_count and not self._refused_count:
             await call.check(whole)
-        await self._batch.commit()
+        try:
+            await self._batch.commit()
+        except S3Error as error:
+            if not self._stored_count:
+                raise
+            stored = f"Only a part of the archive was stored. Objects stored: {self._stored_count}."
+            raise S3Error(error.code, f"{stored} {_sentence(error)}", **error.fields) from error
         if self._first_refusal is not None:
             raise self._summary(self._first_refusal)
         return Response(200, headers)
@@ -152,12 +158,12 @@ class _Upload:
     def _headers_of(self, entry: Entry, name: str) -> dict[str, str]:
         """The headers that an entry adds to those of the request. Raises S3Error if it cannot become an object."""
         if entry.kind is Kind.OTHER:
-            raise _not_implemented("Links and sparse files cannot be stored")
+            raise S3Error("NotImplemented", "Links and sparse files cannot be stored.")
         if not name:
             raise S3Error("BadRequest", "A file has no name.")
         version = entry.records.get(_VERSION_RECORD)
         if version and (version != version_ids.NULL or self._bucket.versioning is Versioning.ENABLED):
-            raise _not_implemented("A client cannot choose the id of a version")
+            raise S3Error("NotImplemented", "A client cannot choose the id of a version.")
         headers = dict(
             stated(_valid(record).removeprefix(_HEADER_RECORD).lower(), _valid(text))
             for record, text in entry.records.items()
@@ -166,7 +172,7 @@ class _Upload:
         own = {name: text for name, text in headers.items() if name in _OF_AN_ENTRY or name.startswith("x-amz-meta-")}
         for other in headers:
             if other not in own and other.startswith(_MEANINGFUL):
-                raise S3Error("NotImplemented", "An entry of an archive cannot have this header", Header=other)
+                raise S3Error("NotImplemented", f"An entry cannot have the header {other}.", Header=other)
         return own
 
     async def _decide(self, key: str, own: Mapping[str, str], entry: Entry) -> NewObject:
@@ -206,16 +212,16 @@ class _Upload:
         """Raises S3Error unless the request goes on with its other entries."""
         refusal = error if isinstance(error, S3Error) else errors.refusal_error(error)
         shown = name.encode(errors="replace").decode()[: limits.key_bytes_max]
-        refusal = S3Error(refusal.code, refusal.record or refusal.message, **{**refusal.fields, "Key": shown})
+        why = f"{_sentence(refusal)} The entry is {shown!r}."  # mc prints no field but the message
+        refusal = S3Error(refusal.code, why, **{**refusal.fields, "Key": shown})
         if not self._ignores_errors or isinstance(error, Exhausted):
             raise refusal from error
         self._first_refusal = self._first_refusal or refusal
         self._refused_count += 1
 
     def _summary(self, first: S3Error) -> S3Error:
-        why = first.message or errors.CATALOGUE[first.code].message
         counts = f"Objects stored: {self._stored_count}. Entries refused: {self._refused_count}."
-        return S3Error(first.code, f"{counts} The first refusal: {why}", **first.fields)
+        return S3Error(first.code, f"{counts} The first refusal: {first.message}", **first.fields)
 
 
 def _cleaned(path: str) -> str:
@@ -234,5 +240,5 @@ def _valid(text: str) -> str:
     return text
 
 
-def _not_implemented(why: str) -> S3Error:
-    return S3Error("NotImplemented", why, Header=extensions.AUTO_EXTRACT)
+def _sentence(error: S3Error) -> str:
+    return (error.message or errors.CATALOGUE[error.code].message).removesuffix(".") + "."

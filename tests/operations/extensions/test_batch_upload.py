@@ -116,6 +116,16 @@ async def test_a_refused_entry_stores_nothing_or_with_ignore_errors_only_the_oth
     assert refused.message.startswith("Objects stored: 2. Entries refused: 1.")
 
 
+@pytest.mark.parametrize("headers", [{}, GO_ON])
+async def test_the_message_names_the_refused_entry_without_its_control_characters(bucket, headers):
+    refused = await upload(bucket, entry("a") + entry("l/\x1blink", kind=tarfile.SYMTYPE), headers)
+    assert refused.message.endswith("Links and sparse files cannot be stored. The entry is 'l/\\x1blink'.")
+
+
+async def test_an_empty_body_is_the_batch_that_minio_go_sends_for_no_objects(bucket):
+    assert ((await upload(bucket, b"")).status, await keys(bucket)) == (200, [])
+
+
 @pytest.mark.parametrize(
     ("headers", "code"),
     [
@@ -227,6 +237,14 @@ async def test_a_quota_counts_the_objects(bucket):
     assert (await upload(bucket, TWO)).status == 200
     assert (await upload(bucket, entry("third", b"3"))).code == "QuotaExceeded"
     assert await keys(bucket) == ["p/a", "q/b"]
+
+
+async def test_a_failure_after_some_commits_says_how_many_objects_were_stored(bucket):
+    await set_quota(bucket.services.ports, calls.SetQuota("photos", objects_max=2))
+    refused = await upload(bucket, archive(dict.fromkeys("abcde", b"1")))
+    assert (refused.code, refused.xml["QuotaLimit"], len(await keys(bucket))) == ("QuotaExceeded", "2", 2)
+    assert refused.message.startswith("Only a part of the archive was stored. Objects stored: 2. ")
+    assert "Objects stored" not in (await upload(bucket, entry("f", b"1"))).message
 
 
 async def test_each_object_is_locked_and_encrypted_as_the_request_says(client):
