@@ -89,7 +89,8 @@ class Mismatches:
         elif error.message or arrived == self._host or not _is_host_signed(request):
             return ""
         else:
-            why = str(Message("signatures.unexplained", host=arrived))
+            has_port = alterations.has_port(arrived)
+            why = str(Message("signatures.unexplained" if has_port else "signatures.without-port", host=arrived))
         if now >= self._from:
             self._from = now + int(1000 * limits.complaint_seconds)
             log.warning(why, client=request.remote)

@@ -44,6 +44,10 @@ def missing_header(request: Request, claim: Claim) -> str:
     return next(filter(_PLAIN_NAME.fullmatch, absent), "")
 
 
+def has_port(host: str) -> bool:
+    return _PORT.search(host) is not None
+
+
 def with_header(request: Request, name: bytes, value: bytes) -> Request:
     return replace(request, headers=(*(each for each in request.headers if each[0] != name), (name, value)))
 

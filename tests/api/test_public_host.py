@@ -190,6 +190,11 @@ async def test_the_audit_log_has_the_host_that_arrived_and_the_client_only_the_u
         found = await bucket.send(passed_on(bucket.signed("GET", "/photos", headers={"Host": "s3.example.org"})))
         assert found.message == CATALOGUE["SignatureDoesNotMatch"].message
         assert recognize(events.pop().message) == Message("signatures.unexplained", host=INSIDE.decode())
+    await replace(bucket, secret="wrong")("GET", "/photos")
+    assert events.pop().message.startswith("Probably the secret key is wrong.")
+    request = bucket.signed("GET", "/photos", headers={"Host": "s3.example.org:8102"})
+    await bucket.send(passed_on(request, b"s3.example.org"))
+    assert recognize(events.pop().message) == Message("signatures.without-port", host="s3.example.org")
 
 
 async def test_links_name_the_public_address(bucket: Any) -> None:

@@ -22,7 +22,8 @@ KEYS = ("ROOTKEY", "root-secret-key")
 @pytest.fixture(scope="package")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     folder, resolve = tmp_path_factory.mktemp("proxy"), socket.getaddrinfo
-    authority = write_pair(folder / "chain.pem", folder / "key.pem", f"s3.{DOMAIN}", f"console.{DOMAIN}")
+    names = (f"s3.{DOMAIN}", f"photos.s3.{DOMAIN}", f"console.{DOMAIN}")
+    authority = write_pair(folder / "chain.pem", folder / "key.pem", *names)
 
     def to_loopback(host: Any, *words: Any, **options: Any) -> Any:
         return resolve("127.0.0.1" if str(host).endswith(DOMAIN) else host, *words, **options)

@@ -6,6 +6,7 @@ import json
 import os
 import random
 import re
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,7 @@ from botocore.credentials import Credentials
 from mys3d import limits
 from tests.free_ports import free_port_run
 from tests.proxies.conftest import KEYS, node_with, ports_of
-from tests.proxies.programs import PROXIES, Site
+from tests.proxies.programs import DOMAIN, PROXIES, Site, blocks
 from tests.system.conftest import DevCluster, eventually, s3_client, start_dev
 
 pytestmark = pytest.mark.campaign
@@ -172,6 +173,20 @@ def test_either_setting_is_enough_behind_an_nginx_that_replaces_the_host(site: S
         assert site.send("GET", f"{site.s3}/photos/parts")[0] == (200 if setting == "MYS3D_PROXIES" else 403)
 
 
+def test_the_settings_of_the_page_serve_a_bucket_in_the_host_name(site: Site) -> None:
+    (domain,) = tomllib.loads(blocks("Tell the nodes about the proxy")[0])["s3"]["domain"]
+    settings = {"MYS3D_PROXIES": "127.0.0.1", "MYS3D_ENDPOINT": site.s3}
+    with (
+        node_with(site, **settings, MYS3D_DOMAIN=domain.replace("example.org", DOMAIN)) as node,
+        site.proxy("nginx", ports_of(node)),
+    ):
+        s3 = s3_client(site.s3, *KEYS, signature_version="s3v4", s3={"addressing_style": "virtual"})
+        assert link(s3, "get_object", "report").startswith(f"https://photos.s3.{DOMAIN}:")
+        s3.put_object(Bucket="photos", Key="report", Body=b"")
+        assert [each["Name"] for each in node.client().list_buckets()["Buckets"]] == ["photos"]
+        assert node.client().head_object(Bucket="photos", Key="report")["ContentLength"] == 0
+
+
 def test_a_signed_transfer_encoding_survives_an_nginx_that_buffers(site: Site, node: DevCluster) -> None:
     with site.proxy("nginx", ports_of(node), edit=lambda text: text.replace("proxy_request_buffering off;", "")):
         assert signed(site, "PUT", "/photos/buffered", b"x", {"Transfer-Encoding": "chunked"})[0] == 200
@@ -192,7 +207,8 @@ class TestWithoutSettings:
         ("right", "wrong", "cause", "is_told"),
         [
             (r"proxy_set_header Host \$http_host;", "", "changed that to mys3d", True),
-            (r"proxy_set_header \S*Host \$http_host;", "", "wrong for the Host header mys3d", False),
+            (r"proxy_set_header \S*Host \$http_host;", "", "The header arrived as mys3d", False),
+            (r"\$http_host;", "$host;", "has a port, a proxy removed it", False),
             (r"\$http_host;(.*\n.*)\$http_host;", rf"$host;\1$host; {TELLS_PORT}", "its port was changed", True),
             ("http://mys3d;", "http://mys3d/;", "A slash was added to the path or removed", True),
             ("http://mys3d;", "http://mys3d/bucket$request_uri;", "another path", True),

@@ -83,6 +83,8 @@ def _remedy(line: Line) -> str:
         case "SignatureDoesNotMatch" if message.is_a("keys.host-changed"):
             return f"change the proxy, or s3.proxies on every node: {_PROXY_HELP}"
         case "SignatureDoesNotMatch" if message.is_a("signatures.unexplained"):
+            return f"check the client's secret key. If it is right, read {_PROXY_HELP}. Otherwise {new_secret}"
+        case "SignatureDoesNotMatch" if message.is_a("signatures.without-port"):
             return f"if it fails only through a proxy, read {_PROXY_HELP}. Otherwise {new_secret}"
         case "SignatureDoesNotMatch" if message.id.startswith("signatures."):
             return f"let the request arrive as it was signed: {_PROXY_HELP}"
