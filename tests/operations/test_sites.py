@@ -168,3 +168,13 @@ async def test_the_replacement_of_a_rule_is_part_of_a_url_and_the_key_stays_text
     await site("PUT", "/photos?website", SITE.format(f"<RoutingRules>{rule}</RoutingRules>").encode())
     found = await visit(site, url)
     assert (found.status, found.headers["location"]) == (301, f"http://{HOST}{place}")
+
+
+async def test_a_rule_for_403_catches_the_missing_pages_of_a_bucket_that_visitors_may_not_list(site: Any) -> None:
+    condition = "<Condition><HttpErrorCodeReturnedEquals>403</HttpErrorCodeReturnedEquals></Condition>"
+    redirect = "<Redirect><ReplaceKeyPrefixWith>#!/</ReplaceKeyPrefixWith></Redirect>"
+    rule = f"<RoutingRule>{condition}{redirect}</RoutingRule>"
+    await site("PUT", "/photos?website", SITE.format(f"<RoutingRules>{rule}</RoutingRules>").encode())
+    await site("PUT", "/photos?acl", headers={"x-amz-acl": "private"})
+    assert (await visit(site, "/orders/7?tab=2")).headers["location"] == f"http://{HOST}/#!/orders/7?tab=2"
+    assert (await visit(site)).status == 200

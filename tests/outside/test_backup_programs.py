@@ -97,22 +97,32 @@ def recipe(heading: str) -> list[str]:
     return blocks_of(PAGE, "sh", heading=heading)
 
 
-def enable_locks(user: User) -> None:
-    s3 = user.cluster.client()
-    s3.put_bucket_versioning(Bucket="backups", VersioningConfiguration={"Status": "Enabled"})
-    s3.put_object_lock_configuration(Bucket="backups", ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
-
-
 def test_restic(user: User) -> None:
     user.type(*recipe("restic"), debian("restic"))
     assert contents(user.folder / "restored/documents") == contents(user.folder / "documents")
+
+
+def test_restic_restores_at_a_full_quota_and_prunes_once_it_is_raised(user: User) -> None:
+    def set_quota(size: str) -> None:
+        run(["mys3d", "quota", "backups", "--size", size], environment_for(user.cluster), user.folder)
+
+    restic, settings = debian("restic"), recipe("restic")[0].splitlines()[0]
+    user.type(f"{settings}\nrestic init\nrestic backup documents", restic)
+    set_quota("1")
+    user.type(f"{settings}\nrestic restore --no-lock latest --target restored", restic)
+    assert contents(user.folder / "restored/documents") == contents(user.folder / "documents")
+    prune = "restic forget --keep-daily 30 --prune"
+    # It repeats the refused request for a minute.
+    assert "Save(<lock/" in user.type(f"{settings}\n! timeout 10 {prune} 2>&1", restic)
+    set_quota("1GB")
+    user.type(f"{settings}\n{prune}", restic)
 
 
 @pytest.mark.parametrize("is_locked", [False, True])
 def test_kopia(user: User, is_locked: bool) -> None:
     (script,) = recipe("Kopia")
     if is_locked:
-        enable_locks(user)
+        user.type(*recipe("Object lock"))
         locking = "--retention-mode COMPLIANCE --retention-period 30d\nkopia maintenance set --extend-object-locks true"
         script = script.replace("--disable-tls", f"--disable-tls {locking}")
     user.type(script, go_program(KOPIA, ".", "kopia"))
