@@ -87,7 +87,7 @@ _AREAS = """
 
 A cluster of three nodes passes **{passed} of {tests}** tests of {suite}, revision `{revision}`
 (`make s3-tests EXTENDED=1`). Without the tests of accounts, STS, tenants, Signature Version 2 headers and Ceph
-extensions, 707 tests remain, and 16 of them fail: the first 16 in the list of failures below. Only one of the 24 cases
+extensions, 707 tests remain, and 19 of them fail: the first 19 in the list of failures below. Only one of the 24 cases
 of `test_lifecycle_transition_encrypted` is run. Half of them transition to a warmer storage class, which mys3d refuses,
 as Amazon S3 does.
 
