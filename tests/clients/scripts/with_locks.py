@@ -87,19 +87,19 @@ def remove_what_is_needed_no_longer():
     )
     waiter = {"Bucket": BUCKET, "Key": "short", "VersionId": made["VersionId"]}
     while datetime.now(UTC) <= until:
-        refused_or_gone(waiter)
+        refused_or_gone(waiter, until)
     s3.delete_object(**waiter)
     refused(s3.head_object, "404", Bucket=BUCKET, Key="short")
 
 
-def refused_or_gone(wanted):
-    """Before its time a version stays. The last refusal may come a moment before the retention ends."""
+def refused_or_gone(wanted, until):
+    """Before its time a version stays. The last request may be sent before the retention ends, and arrive after."""
     try:
         s3.delete_object(**wanted)
     except s3.exceptions.ClientError as error:
         assert error.response["Error"]["Code"] == "AccessDenied"
     else:
-        s3.put_object(Bucket=wanted["Bucket"], Key=wanted["Key"], Body=SMALL)
+        assert datetime.now(UTC) >= until, "it was deleted during its retention"
 
 
 run(boto3.__version__)
