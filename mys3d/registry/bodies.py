@@ -363,11 +363,11 @@ def _reap_parts(tx: Transaction, at: Moment, body: BodyId, dead: DeadBody) -> No
 def _reap_appends(tx: Transaction, at: Moment, body: BodyId, dead: DeadBody, row: append_rows.Append) -> None:
     """The row of the next append to release moves to the dead body, where the next step finds it."""
     blobs_count = 0
-    for _ in range(limits.reap_parts_max):
+    for taken_count in range(limits.reap_parts_max):
         previous = row.previous
         blobs = references.blobs_of(row.part.body) + references.blobs_of(previous)
         blobs_count += len(blobs)
-        if blobs_count > limits.extent_blobs_max:
+        if taken_count and blobs_count > limits.extent_blobs_max:  # a step that took none would be repeated for ever
             break
         references.change(tx, removed=blobs)
         disown(tx, at, row.part.body)

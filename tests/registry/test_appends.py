@@ -194,6 +194,15 @@ def test_the_downloads_of_a_copy_get_their_time_after_its_own_deletion(machine, 
     assert queries.dead_body(machine.rows, short.body.body).died_at == deleted_at
 
 
+def test_a_step_reaps_an_append_however_many_blobs_it_names(machine, bucket, monkeypatch):
+    monkeypatch.setattr(limits, "extent_blobs_max", 2)
+    machine.done(make.put(bucket, "k", "base"))
+    body = append(machine, bucket, "k", "one", "two").index
+    machine.done(make.delete(bucket, "k"))
+    machine.done(Reap(body, 0))
+    assert rows_in(machine.rows, *BODY_TABLES) == []
+
+
 def test_a_body_that_is_partly_reaped_cannot_be_read(machine, bucket, monkeypatch):
     monkeypatch.setattr(limits, "reap_parts_max", 1)
     for text in "abc":
