@@ -18,7 +18,7 @@ from mys3d.registry import carried, keys
 TABLES: Final = (
     keys.BUCKETS, keys.BUCKET_NAMES, keys.LIVE, keys.VERSIONS, keys.NULLS, keys.BODIES, keys.EXTENTS, keys.PARTS,
     keys.PART_TABLES, keys.ENCRYPTION_KEYS, keys.CARRIED, keys.MEMBERS, keys.CODING_STATE, keys.CODING_TABLES,
-    keys.APPENDS,
+    keys.APPENDS, keys.SNAPSHOTS, keys.SAVED,
 )  # fmt: skip
 
 _SCHEMA: Final = f"""

@@ -19,12 +19,15 @@ from mys3d.backup.export.reading import READ_ERRORS, ObjectReader
 from mys3d.backup.export.records import Failure, Item, Record, describes
 from mys3d.errors import S3Error
 from mys3d.model.names import BucketId, ObjectKey
-from mys3d.registry import buckets, keys, versions
+from mys3d.model.snapshots import fault_of_name
+from mys3d.registry import buckets, keys, snapshots, versions
 from mys3d.registry.codec import encode
+from mys3d.registry.snapshot_rows import SnapshotView
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import version_ids
 
 _RECORD_BYTES: Final = 1024  # an estimate for one object in `objects.jsonl`, which exists twice while it is sorted
+_SNAPSHOTS_NAMED_MAX: Final = 10  # in the error about a missing one
 _ORDER: Final = "ORDER BY bucket, key, is_current DESC, sequence DESC"
 # Keys are stored as bytes, since they may contain NUL.
 _SCHEMA: Final = """
@@ -45,6 +48,10 @@ class NoSuchBucket(Exception):
     """A selected bucket is not in the source."""
 
 
+class NoSuchSnapshot(Exception):
+    """The selected snapshot is not in the source."""
+
+
 class OtherExport(Exception):
     """The destination holds an export of other data, and the two would be mixed."""
 
@@ -56,6 +63,7 @@ class Selection:
     buckets: tuple[str, ...] = ()  # empty: all
     prefix: str = ""
     has_versions: bool = False
+    snapshot: str | None = None  # its objects instead of the current ones; without `buckets`, of all that have it
 
 
 @dataclass(slots=True)
@@ -77,7 +85,7 @@ class Plan:
     """Call `resume`, `check` and `assign_paths` in this order; `runs` then yields the work."""
 
     def __init__(self, inventory: Inventory, selection: Selection) -> None:
-        """Raises NoSuchBucket."""
+        """Raises NoSuchBucket, NoSuchSnapshot."""
         self.totals: Final = Totals()
         self._inventory: Final = inventory
         self._database: Final = inventory.database
@@ -86,7 +94,8 @@ class Plan:
         for name in selection.buckets:
             if name not in self._bucket_ids:
                 raise NoSuchBucket(f"the source has no bucket {name}")
-        self.buckets: Final = sorted(set(selection.buckets) or self._bucket_ids)
+        self._views: Final = _snapshot_views(inventory, self._bucket_ids, selection)
+        self.buckets: Final = sorted(set(selection.buckets) or self._views or self._bucket_ids)
         self._database.executescript(_SCHEMA)
 
     def resume(self, earlier: Iterable[Record]) -> None:
@@ -193,9 +202,12 @@ class Plan:
         for bucket in self.buckets:
             start, stop = keys.names(self._bucket_ids[bucket], self._selection.prefix)
             for table in tables:
-                for row_key, row in self._inventory.scan(table + start, table + stop):
+                for row_key, row in self._rows_of(bucket).scan(table + start, table + stop):
                     name = row_key[1:] if table == keys.LIVE else row_key[1:-8]  # without the number of the version
                     yield Item(bucket, keys.key_of(name), versions.decode_version(row), table == keys.LIVE)
+
+    def _rows_of(self, bucket: str) -> Reader:
+        return self._views.get(bucket, self._inventory)
 
     def _item_of(self, record: Record) -> Item | None:
         bucket_id, key = self._bucket_ids.get(record.bucket), ObjectKey(record.key)
@@ -205,10 +217,11 @@ class Plan:
             version_id = version_ids.parse(record.version_id)
         except S3Error:
             return None
-        version = None if version_id is None else versions.find(self._inventory, bucket_id, key, version_id)
+        rows = self._rows_of(record.bucket)
+        version = None if version_id is None else versions.find(rows, bucket_id, key, version_id)
         if version is None:
             return None
-        return Item(record.bucket, key, version, version == versions.live(self._inventory, bucket_id, key))
+        return Item(record.bucket, key, version, version == versions.live(rows, bucket_id, key))
 
     def _is_exported(self, item: Item) -> bool:
         query = "SELECT 1 FROM records WHERE bucket = ? AND key = ? AND sequence = ?"
@@ -239,6 +252,25 @@ class Plan:
 
 def _item(bucket: str, key: bytes, version: bytes, is_current: int) -> Item:
     return Item(bucket, key.decode(), versions.decode_version(version), bool(is_current))
+
+
+def _snapshot_views(rows: Reader, ids: dict[str, BucketId], selection: Selection) -> dict[str, Reader]:
+    """The selected buckets as their snapshot shows them. Empty: no snapshot is selected. Raises NoSuchSnapshot."""
+    name, views = selection.snapshot, dict[str, Reader]()
+    if name is None:
+        return views
+    if fault := fault_of_name(name):
+        raise NoSuchSnapshot(f"{fault}, found {name!r}")
+    for bucket in selection.buckets or ids:
+        if (snapshot := snapshots.find(rows, ids[bucket], name)) is not None:
+            views[bucket] = SnapshotView(rows, ids[bucket], snapshot.id)
+        elif selection.buckets:
+            newest = [each.name for each in snapshots.of_bucket(rows, ids[bucket])[-_SNAPSHOTS_NAMED_MAX:]]
+            found = f"its newest: {', '.join(newest)}" if newest else "it has none"
+            raise NoSuchSnapshot(f"{bucket} has no snapshot {name} in the source; {found}")
+    if not views:
+        raise NoSuchSnapshot(f"no bucket of the source has a snapshot {name}")
+    return views
 
 
 def _buckets_in(rows: Reader) -> dict[str, BucketId]:

@@ -29,7 +29,7 @@ from mys3d.backup import format as form
 from mys3d.backup.export import destination, job, sources
 from mys3d.backup.export.destination import FAILURES, OBJECTS, STATE, Destination
 from mys3d.backup.export.inventory import Inventory
-from mys3d.backup.export.plan import NoSuchBucket, OtherExport, Plan, Selection
+from mys3d.backup.export.plan import NoSuchBucket, NoSuchSnapshot, OtherExport, Plan, Selection
 from mys3d.backup.export.reading import Keys, ObjectReader
 from mys3d.backup.export.sources import Source
 from mys3d.backup.format import Secrets
@@ -63,6 +63,7 @@ class _Options:
     buckets: tuple[str, ...]
     prefix: str
     versions: bool
+    snapshot: str | None
     portable: bool
     key_files: tuple[Path, ...]
     no_secret_key: bool
@@ -89,6 +90,7 @@ class _Input:
 @click.option("--bucket", "buckets", metavar="NAME", multiple=True, help="Only this bucket; may be repeated.")
 @click.option("--prefix", metavar="TEXT", default="", help="Only keys that begin with this.")
 @click.option("--versions", is_flag=True, help="Also write older versions, to TO/_versions.")
+@click.option("--snapshot", metavar="NAME", help="Write this snapshot instead, of each bucket that has it.")
 @click.option("--portable", is_flag=True, help="Use only names that Windows, macOS and exFAT accept.")
 @click.option(
     "--sse-c-key", "key_files", metavar="FILE", multiple=True, type=click.Path(path_type=Path),
@@ -113,6 +115,8 @@ def export(context: click.Context, /, source: tuple[str, ...], to: str, **flags:
         raise Failure(f"expected a directory as the destination, found {to}", "mys3d help export", Exit.USAGE)
     if any(0xD800 <= ord(character) <= 0xDFFF for character in options.prefix):
         raise Failure("expected UTF-8 text after --prefix", code=Exit.USAGE)
+    if options.snapshot is not None and options.versions:
+        raise Failure("a snapshot has no older versions: expected either --snapshot or --versions", code=Exit.USAGE)
     modes.keep_private()
     set_up_logging("error")
     try:
@@ -135,7 +139,7 @@ def _explaining(root: Path) -> Iterator[None]:
         yield
     except cluster.Refused as error:
         raise Failure(str(error), error.remedy, Exit.REFUSED) from error
-    except (cluster.NoNode, NoSuchBucket) as error:
+    except (cluster.NoNode, NoSuchBucket, NoSuchSnapshot) as error:
         raise Failure(str(error), code=Exit.NOT_FOUND) from error
     except OtherExport as error:
         hint = "choose an empty directory, or continue from the same source: for a backup, --backup NAME"
@@ -212,7 +216,9 @@ async def _export(
     echo(f"source: {source.description}, as of {iso_date(source.changed_at)}", err=True)
     for doubt in source.doubts:
         _warn(doubt)
-    plan = Plan(inventory, Selection(options.buckets, options.prefix, options.versions))
+    plan = Plan(inventory, Selection(options.buckets, options.prefix, options.versions, options.snapshot))
+    if options.snapshot is not None:
+        echo(f"snapshot: {options.snapshot} of {', '.join(plan.buckets)}", err=True)
     plan.resume(destination.exported_earlier(root))
     async with aclosing(HttpClient()) as http:
         keys = Keys(_openers(opened, plan, options), None if kms is None else Transit(http, kms), customer_keys)

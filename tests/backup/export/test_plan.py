@@ -6,10 +6,13 @@ import pytest
 
 from mys3d import limits
 from mys3d.backup.export.names import Rules
-from mys3d.backup.export.plan import NoSuchBucket, OtherExport, Plan, Selection
+from mys3d.backup.export.plan import NoSuchBucket, NoSuchSnapshot, OtherExport, Plan, Selection
 from mys3d.model.body import StagedBody
-from mys3d.model.names import BodyId
+from mys3d.model.names import BodyId, BucketId, BucketName, Instant
+from mys3d.model.snapshots import Snapshot, SnapshotId
 from mys3d.registry import keys
+from mys3d.registry.buckets import BucketNameRow
+from mys3d.registry.codec import FORMAT, encode
 from tests.backup.export.conftest import BUCKET_ID, Stored
 
 
@@ -69,3 +72,21 @@ def test_an_export_continues_from_a_later_state_only_if_its_objects_are_unchange
     stored.put("k", b"second")
     with pytest.raises(OtherExport, match="photos/k was exported there"):
         stored.export(tmp_path)
+
+
+def test_a_snapshot_selects_the_objects_of_its_moment_in_the_buckets_that_have_it(stored: Stored) -> None:
+    stored.rows[keys.bucket_name(BucketId(8))] = encode(BucketNameRow(FORMAT, BucketName("other")))
+    stored.put("kept", b"kept")
+    deleted = stored.put("deleted", b"deleted")
+    snapshot = Snapshot(FORMAT, SnapshotId(deleted.id + 1), "monday", Instant(0))
+    stored.rows[keys.snapshot(BUCKET_ID, "monday")] = encode(snapshot)
+    stored.put("new", b"new")
+    stored.rows[keys.saved(keys.name(BUCKET_ID, "deleted"), snapshot.id)] = stored.rows.pop(
+        keys.live(BUCKET_ID, "deleted")
+    )
+    plan, _ = stored.planned(Selection(snapshot="monday"))
+    assert (plan.buckets, runs_of(plan)) == (["photos"], [["kept", "deleted"]])
+    assert runs_of(stored.planned(Selection(prefix="d", snapshot="monday"))[0]) == [["deleted"]]
+    for buckets, name, why in (((), "", "1 to 40"), ((), "sunday", "no bucket"), (("other",), "monday", "has none")):
+        with pytest.raises(NoSuchSnapshot, match=why):
+            stored.planned(Selection(buckets, snapshot=name))

@@ -13,9 +13,10 @@ import pytest
 from mys3d.backup.export import destination
 from mys3d.cli.failure import Exit
 from tests.node.conftest import logs_as_they_were  # noqa: F401 # a fixture
+from tests.released import setups
 from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, unpacked
 from tests.released.features import CUSTOMER_KEY, ENCRYPTED
-from tests.released.software import FIRST, SECOND, Release
+from tests.released.software import FIRST, SECOND, THIRD, Release
 
 
 @pytest.fixture(scope="module")
@@ -128,3 +129,22 @@ def test_a_damaged_file_of_a_backup_costs_only_what_it_held(mys3d: Any, second: 
     assert 0 < after["failed_count"] - before["failed_count"] < 5
     assert any("is damaged" in each["reason"] for each in after["failures"])
     assert all(each in records_in(tmp_path / "whole") for each in records_in(tmp_path / "to"))
+
+
+@pytest.mark.slow
+def test_a_snapshot_of_release_0_12_is_exported_from_coded_disks_and_from_their_backup(
+    mys3d: Any, tmp_path: Path
+) -> None:
+    unpacked(THIRD, tmp_path)
+    backup, chosen = tmp_path / setups.CODED_BACKUP, ("--snapshot", setups.SNAPSHOT)
+    for name, source in (("disks", setups.coded_node(tmp_path).disks), ("backup", [backup])):
+        to = tmp_path / "to" / name
+        for written_count in (2 * len(setups.THEN), 0):
+            result = mys3d("export", *source, to, *chosen, "--json")
+            assert (result.exit_code, json.loads(result.stdout)["written_count"]) == (0, written_count), result.output
+        for bucket in (setups.PLAIN, setups.COMPRESSED):
+            assert {path.name: path.read_bytes() for path in (to / bucket).iterdir()} == setups.THEN
+    assert mys3d("export", backup, to).exit_code == Exit.REFUSED
+    assert mys3d("export", backup, to, *chosen, "--versions").exit_code == Exit.USAGE
+    missing = mys3d("export", backup, tmp_path / "other", "--snapshot", "sunday", "--bucket", setups.PLAIN)
+    assert (missing.exit_code, "its newest: monday" in missing.stderr) == (Exit.NOT_FOUND, True)
