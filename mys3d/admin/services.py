@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 
 from mys3d.admin.access import console_links, encryption_keys, passwords, rights, users  # noqa: F401 # their handlers register themselves
 from mys3d.admin.access.console_links import Links
-from mys3d.admin.buckets import contents, handover, lifecycle, restores, snapshots, trash  # noqa: F401 # their handlers register themselves
+from mys3d.admin.buckets import contents, handover, lifecycle, restores, snapshot_diffs, snapshots, trash  # noqa: F401 # their handlers register themselves
 from mys3d.admin.calls import Endpoint, Request
 from mys3d.admin.declared import apply  # noqa: F401 # their handlers register themselves
 from mys3d.admin.handlers import handler_of
@@ -22,6 +22,7 @@ from mys3d.admin.topology.disk_changes import UseData
 from mys3d.admin.transfer import backup, imports, replica_verification, replication, schedules, targets  # noqa: F401 # their handlers register themselves
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
+from mys3d.duties.buckets.changed_keys import ChangedKeys
 from mys3d.duties.gc.reclaim import Reclaimer
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.duties.monitoring.request_history import History
@@ -66,6 +67,7 @@ class Services:
     configured: Configured = field(default_factory=Configured)
     use_data_directory: UseData = _keep_data_directory
     endpoint: Endpoint = field(default_factory=Endpoint)
+    changed_keys: ChangedKeys = field(default_factory=ChangedKeys)
 
     @property
     def vault(self) -> Vault:

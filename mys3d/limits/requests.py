@@ -279,6 +279,8 @@ console_table_rows: Final = 100  # Rows in the preview of a table.
 console_table_columns: Final = 50  # Columns in the preview of a table.
 console_json_depth_max: Final = 16  # Deeper JSON is not indented: 64 KiB would become many megabytes.
 console_snapshot_rows: Final = 50  # Rows of one page of snapshots: 30 ms.
+console_diff_rows: Final = 100  # Rows of one page of the changes between snapshots.
+console_diff_calls_max: Final = 10  # Calls of about a second in which such a page looks for its first change.
 console_trash_rows: Final = 100  # Rows of one page of the trash, and so of a selection that one request restores.
 console_examples_max: Final = 5  # Names that a confirmation dialog lists.
 # The highest number of kept backups that the console accepts; more is a typing error.

@@ -42,6 +42,7 @@ from mys3d.console.frame.reach import probe_routes
 from mys3d.console.routes import console_routes
 from mys3d.duties.buckets.access_logs import AccessLogs
 from mys3d.duties.buckets.backups import ScheduledBackups
+from mys3d.duties.buckets.changed_keys import ChangedKeys
 from mys3d.duties.buckets.counting import counting
 from mys3d.duties.buckets.inventories import inventories
 from mys3d.duties.buckets.lifecycle import lifecycle
@@ -187,6 +188,7 @@ class Node:
         self.network = PeerNetwork(identity, inbound, inbound, clock, entropy, config.peers_bind, bulk, marks)
         self.network.look_at(config.peer_hints)
         self.consensus = self._make_consensus(clock, entropy, life)
+        self.changed_keys = ChangedKeys(self.consensus)  # first: a listener that fails hides entries from later ones
 
         # Ports
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
@@ -555,6 +557,7 @@ class Node:
             configured=self._configured(),
             use_data_directory=self.placing.use_data_directory,
             endpoint=endpoint_of(self.config),
+            changed_keys=self.changed_keys,
         )
 
     def _configured(self) -> Configured:

@@ -41,6 +41,7 @@ PER_BUCKET: Final = frozenset(
         DELETE_SNAPSHOT,
         "mys3d:CreateSnapshot",
         "mys3d:ListSnapshots",
+        "mys3d:DiffSnapshots",
         RESTORE_SNAPSHOT,
         "mys3d:ShowRestore",
         "mys3d:ResumeRestore",

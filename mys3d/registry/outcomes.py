@@ -3,6 +3,8 @@
 Law: an outcome is a function of the log alone, is kept as a row for at least 200,000 entries, and never changes.
 """
 
+from collections.abc import Sequence
+
 import msgspec
 
 from mys3d.errors import Reason, Rejected
@@ -28,6 +30,9 @@ class Effects(msgspec.Struct, frozen=True):
     carried: list[Carried] = []
     converted: list[BlobRef] = []  # whose form it changed
     unnamed: list[Digest] = []  # that lost their last reference; it may have named them again afterwards
+    # In buckets with snapshots: each key whose live row it wrote, silently too, with the newest snapshot.
+    since_snapshot: list[tuple[BucketId, int, ObjectKey]] = []
+    swept: list[tuple[BucketId, Sequence[int]]] = []  # a bucket that has lost snapshots, with the ids of the others
 
 
 class Moment(msgspec.Struct, frozen=True):

@@ -18,7 +18,8 @@ from mys3d.model.objects import Version
 from mys3d.model.restores import Action, Blocker, Obstacle, RestoreScope
 from mys3d.model.snapshots import SnapshotId
 from mys3d.registry import encryption, keys, links, versions
-from mys3d.registry.snapshot_rows import SnapshotView, saved_rows
+from mys3d.registry.snapshot_diffs import is_same_object
+from mys3d.registry.snapshot_rows import SnapshotView, histories, row_in, saved_rows
 from mys3d.registry.transaction import Reader
 
 
@@ -75,13 +76,8 @@ def _rows(reader: Reader, what: Comparison, cursor: str) -> Iterator[tuple[Objec
     bucket, scope = what.bucket.id, what.scope
     start, stop = keys.stretch(keys.name(bucket, scope.prefix)) if scope.is_key else keys.names(bucket, scope.prefix)
     start = min(stop, max(start, keys.name(bucket, cursor)))
-    lives = reader.scan(keys.LIVE + start, keys.LIVE + stop)
-    live = next(lives, None)
-    for name, saved_row in SnapshotView(reader, bucket, what.snapshot).rows(start, stop):
-        live_row = None
-        if live is not None and live[0][1:] == name:
-            live_row, live = live[1], next(lives, None)
-        yield ObjectKey(keys.key_of(name)), saved_row, live_row
+    for name, saved, live in histories(reader, start, stop):
+        yield ObjectKey(keys.key_of(name)), row_in(what.snapshot, saved, live), live
 
 
 def _compare(
@@ -99,7 +95,7 @@ def _compare(
     else:
         acls = (bucket.acl_of(saved.acl), bucket.acl_of(wanted.acl))
         has_other_acl = what.scope.with_acls and bucket.acl_of(live.acl) not in acls
-        is_same = not has_other_acl and _is_same_object(saved, live)
+        is_same = not has_other_acl and is_same_object(saved, live)
         is_rewrapped = is_same and saved.sealing != live.sealing
         action = Action.UNCHANGED if is_same and not is_rewrapped else Action.REPLACE
     if not action.is_write:
@@ -136,11 +132,6 @@ def _acl_for(what: Comparison, saved: Version, live: Version | None) -> Acl | No
     return Acl(acl.owner, tuple(grant for grant in grants if not bucket.blocks((grant,))))
 
 
-def _is_same_object(one: Version, other: Version) -> bool:
-    """Bytes, metadata and tags."""
-    return (one.body, one.length, one.etag, one.content) == (other.body, other.length, other.etag, other.content)
-
-
 def _was_changed(reader: Reader, bucket: Bucket, began: SnapshotId, key: ObjectKey, live: Version | None) -> bool:
     before = versions.live(SnapshotView(reader, bucket.id, began), bucket.id, key)
     if before is None or live is None:
@@ -153,7 +144,7 @@ def _obstacle(reader: Reader, bucket: Bucket, key: ObjectKey, wanted: Version | 
         return Obstacle(Blocker.ENCRYPTION, key, reason)
     if bucket.versioning is Versioning.SUSPENDED and not bucket.trash_days:
         hidden = versions.hidden_null(reader, bucket.id, key)  # a write destroys it, and the undo snapshot lacks it
-        if hidden is not None and not hidden.is_marker and (wanted is None or not _is_same_object(hidden, wanted)):
+        if hidden is not None and not hidden.is_marker and (wanted is None or not is_same_object(hidden, wanted)):
             reason = "versioning is suspended, so a write would destroy the older null version of this key"
             return Obstacle(Blocker.NULL_VERSION, key, f"{reason}; enable versioning or the trash")
     return None

@@ -6,8 +6,7 @@ row at or after S, or else the live row; a version that is newer than S means th
 saves nothing. Source: docs/decisions/0070-snapshots-save-rows-on-change.md.
 """
 
-from collections.abc import Iterator
-from heapq import merge
+from collections.abc import Iterator, Sequence
 from itertools import groupby, islice
 from typing import Final
 
@@ -22,7 +21,10 @@ from mys3d.model.snapshots import SnapshotId
 from mys3d.model.usage import Held
 from mys3d.registry import bodies, buckets, counters, keys, links, references
 from mys3d.registry.codec import FORMAT, decoder, encode
+from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay, Reader, Transaction
+
+Saved = Sequence[tuple[int, bytes]]  # the rows of one key, oldest first, each with the snapshot for which it was saved
 
 
 class _Head(msgspec.Struct, frozen=True, array_like=True):
@@ -41,11 +43,12 @@ def nothing(snapshot: int) -> Version:
     return marker(FORMAT, VersionId(snapshot + 1), True, Instant(0))
 
 
-def save(tx: Transaction, bucket: BucketId, key: ObjectKey, after: Version | None) -> None:
+def save(tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, after: Version | None) -> None:
     """Call it before the live row of a key becomes `after`."""
     newest, highest = buckets.snapshot_ids(tx, bucket)
     if not newest:
         return
+    at.effects.since_snapshot.append((bucket, newest, key))
     row = tx.get(keys.live(bucket, key))
     before = None if row is None else _version(row)
     if before is None or before.id > newest:
@@ -135,7 +138,7 @@ class SnapshotView:
         if not key.startswith(self._live):
             return None if key.startswith(self._hidden) else self._reader.get(key)
         saved = self._reader.scan(keys.saved(key[1:], self._snapshot), keys.after(keys.SAVED + key[1:]))
-        return self._shown(next((row for _, row in saved), None) or self._reader.get(key))
+        return _shown(next((row for _, row in saved), None) or self._reader.get(key), self._snapshot)
 
     def scan(self, start: bytes, stop: bytes, /, *, reverse: bool = False) -> Iterator[tuple[bytes, bytes]]:
         """`start` lies among the rows of one bucket."""
@@ -146,17 +149,40 @@ class SnapshotView:
 
     def rows(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes | None]]:
         """Each name in [start, stop) that has a live or saved row, with the row in the snapshot; None: it has none."""
-        first = keys.number(self._snapshot)
-        saved = self._reader.scan(keys.SAVED + start, keys.SAVED + stop)
-        live = self._reader.scan(keys.LIVE + start, keys.LIVE + stop)
-        both = merge(
-            ((key[1:-8], 0, row if key[-8:] >= first else None) for key, row in saved),
-            ((key[1:], 1, row) for key, row in live),
-            key=lambda each: each[:2],
-        )
-        for name, own in groupby(both, key=lambda each: each[0]):
-            if name >= start:  # the saved rows of a key are longer than its name
-                yield name, self._shown(next((row for _, _, row in own if row is not None), None))
+        snapshot = self._snapshot
+        return ((name, row_in(snapshot, saved, live)) for name, saved, live in histories(self._reader, start, stop))
 
-    def _shown(self, row: bytes | None) -> bytes | None:
-        return row if row is not None and _head(row).id < self._snapshot else None
+
+def histories(reader: Reader, start: bytes, stop: bytes) -> Iterator[tuple[bytes, Saved, bytes | None]]:
+    """Each name in [start, stop) that has a live or saved row, with its saved rows and its live row."""
+    lives = reader.scan(keys.LIVE + start, keys.LIVE + stop)
+    live = next(lives, None)
+    for name, own in groupby(reader.scan(keys.SAVED + start, keys.SAVED + stop), lambda row: row[0][1:-8]):
+        if name < start:  # the saved rows of a key are longer than its name
+            continue
+        live_key, live_row = keys.LIVE + name, None
+        while live is not None and live[0] < live_key:
+            yield live[0][1:], (), live[1]
+            live = next(lives, None)
+        if live is not None and live[0] == live_key:
+            live_row, live = live[1], next(lives, None)
+        yield name, [(int.from_bytes(key[-8:], "big"), row) for key, row in own], live_row
+    if live is not None:
+        yield live[0][1:], (), live[1]
+        yield from ((key[1:], (), row) for key, row in lives)
+
+
+def row_in(snapshot: int, saved: Saved, live: bytes | None) -> bytes | None:
+    """The row that a key with this history has in a snapshot."""
+    for saved_for, row in saved:
+        if saved_for >= snapshot:
+            return _shown(row, snapshot)
+    return _shown(live, snapshot)
+
+
+def version_id(row: bytes) -> VersionId:
+    return _head(row).id
+
+
+def _shown(row: bytes | None, snapshot: int) -> bytes | None:
+    return row if row is not None and _head(row).id < snapshot else None

@@ -237,6 +237,7 @@ class SweepSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="sweepsna
         if sweep is None:
             return Applied(at.index)
         ids = [snapshot.id for snapshot in of_bucket(tx, self.bucket)]
+        at.effects.swept.append((self.bucket, ids))
         cursor, left = sweep.cursor, limits.sweep_rows_max
         for name, rows in _saved_keys(tx, self.bucket, cursor):
             left = _sweep_key(tx, at, self.bucket, name, rows, ids, left)

@@ -47,13 +47,13 @@ def live(reader: Reader, bucket_id: BucketId, key: ObjectKey) -> Version | None:
     return None if row is None else decode_version(row)
 
 
-def put_live(tx: Transaction, bucket_id: BucketId, key: ObjectKey, record: Version) -> None:
-    snapshot_rows.save(tx, bucket_id, key, record)
+def put_live(tx: Transaction, at: Moment, bucket_id: BucketId, key: ObjectKey, record: Version) -> None:
+    snapshot_rows.save(tx, at, bucket_id, key, record)
     tx.put(keys.live(bucket_id, key), encode(record))
 
 
-def drop_live(tx: Transaction, bucket_id: BucketId, key: ObjectKey) -> None:
-    snapshot_rows.save(tx, bucket_id, key, None)
+def drop_live(tx: Transaction, at: Moment, bucket_id: BucketId, key: ObjectKey) -> None:
+    snapshot_rows.save(tx, at, bucket_id, key, None)
     tx.delete(keys.live(bucket_id, key))
 
 
@@ -142,7 +142,7 @@ def create(
     if before is not None and before is not replaced:
         hide(tx, bucket, key, before)
     references.change(tx, added=references.blobs_of(version.body))
-    put_live(tx, bucket, key, version)
+    put_live(tx, at, bucket, key, version)
     if replaced is not None:
         cause = None if extends and replaced is before else Cause.OVERWRITTEN
         retire(tx, at, bucket, key, replaced, cause, bodies.Room(1))
@@ -187,7 +187,7 @@ def change(
     change that no one is told about."""
     visible = live(tx, bucket, key)
     if visible is not None and visible.id == before.id:
-        put_live(tx, bucket, key, after)
+        put_live(tx, at, bucket, key, after)
     else:
         hide(tx, bucket, key, after)
     if what is not None:
@@ -212,7 +212,7 @@ def remove_visible(
     if versioning is Versioning.NEVER:
         if before is None:
             return VersionRemoved(key, existed=False)
-        drop_live(tx, bucket, key)
+        drop_live(tx, at, bucket, key)
         retire(tx, at, bucket, key, before, None if is_renamed else _CAUSES[by_rule], room)
         counters.change(tx, bucket, key, gone=before, before=before, after=None)
         outbox.note(tx, at, bucket, key, What.EXPIRE if by_rule else What.DELETE, before)
@@ -220,7 +220,7 @@ def remove_visible(
     is_null = versioning is Versioning.SUSPENDED
     replaced = _take_null(tx, bucket, key, before, versioning) if is_null else None
     if before is not None:
-        drop_live(tx, bucket, key)
+        drop_live(tx, at, bucket, key)
         if before is not replaced:
             hide(tx, bucket, key, before)
     if replaced is not None:
@@ -250,13 +250,13 @@ def remove_version(
         return VersionRemoved(key, existed=False, version=version)
     before = visible = live(tx, bucket, key)
     if visible is not None and visible.id == found.id:
-        drop_live(tx, bucket, key)
+        drop_live(tx, at, bucket, key)
         visible = None
     else:
         drop_hidden(tx, bucket, key, found)
     retire(tx, at, bucket, key, found, _CAUSES[by_rule], room)
     if visible is None:
-        visible = _promote(tx, bucket, key)
+        visible = _promote(tx, at, bucket, key)
     counters.change(tx, bucket, key, gone=found, before=before, after=visible)
     outbox.note(tx, at, bucket, key, What.EXPIRE if by_rule else What.DELETE, found)
     return VersionRemoved(key, existed=True, version=version, was_marker=found.is_marker)
@@ -274,12 +274,12 @@ def _take_null(
     return found
 
 
-def _promote(tx: Transaction, bucket: BucketId, key: ObjectKey) -> Version | None:
+def _promote(tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey) -> Version | None:
     newest = newest_hidden(tx, bucket, key)
     if newest is None or newest.is_marker:
         return None
     drop_hidden(tx, bucket, key, newest)
-    put_live(tx, bucket, key, newest)
+    put_live(tx, at, bucket, key, newest)
     return newest
 
 

@@ -20,6 +20,10 @@ def test_a_deleted_object_is_previewed_and_downloaded_from_a_snapshot(person: Pe
     person.check_accessibility()
     s3.delete_object(Bucket="letters", Key="2026/note.txt")
 
+    person.press("Changes")
+    person.sees("2026/note.txt")
+    person.check_accessibility()
+    person.open("snapshots?name=letters")
     person.press("monday")
     person.sees("This is a read-only snapshot of letters")
     person.check_accessibility()

@@ -26,6 +26,7 @@ from mys3d.console.frame.parts import Parts
 from mys3d.console.frame.reach import reach_of
 from mys3d.console.frame.visitor import Visitor
 from mys3d.console.routes import console_routes
+from mys3d.duties.buckets.changed_keys import ChangedKeys
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc.collector import Collector
 from mys3d.duties.gc.reclaim import Reclaimer
@@ -148,6 +149,7 @@ async def stranger(
         "recent": Recent(ports.clock),
         "reclaimer": Reclaimer(ports, Collector(ports, node.missing), float),
         "configured": Configured(),
+        "changed_keys": ChangedKeys(ports.registry),
     }
     calls = Calls(**{each.name: given.get(each.name) for each in fields(Calls)})  # pages that are tested use no others
     parts = Parts(partial(serve, services), services, calls, "http", 9000)

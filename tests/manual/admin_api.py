@@ -69,6 +69,7 @@ _SECTIONS: Final = {
     "lifecycle": "Lifecycle rules",
     "space": "Usage, quotas and trash",
     "snapshots": "Snapshots",
+    "snapshot_diffs": "Comparing snapshots",
     "restores": "Snapshot restores",
     "access": "Users, keys and policies",
     "targets": "Event and replication targets",

@@ -38,6 +38,7 @@ from mys3d.policy.facts import Principal
 from mys3d.registry import versions
 from mys3d.registry.commands import CreateBucket
 from mys3d.registry.memory import MemoryRows
+from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
 from mys3d.s3 import promises
 
@@ -137,7 +138,7 @@ def test_a_hidden_key_and_its_marker_say_so() -> None:
 
 def test_a_version_has_a_name_where_versions_are_kept() -> None:
     rows = Overlay(MemoryRows())
-    versions.put_live(rows, PLAIN.id, KEY, marker(1, VersionId(7), True, Instant(0)))
+    versions.put_live(rows, Moment(0, 0), PLAIN.id, KEY, marker(1, VersionId(7), True, Instant(0)))
     version = version_meant(rows, PLAIN, KEY, None)
     assert version_headers(PLAIN, version) == []
     assert version_headers(KEPT, version) == [(b"x-amz-version-id", b"null")]

@@ -24,7 +24,7 @@ from mys3d.registry.commands import (
     Wanted,
 )
 from mys3d.registry.memory import MemoryRows
-from mys3d.registry.outcomes import Applied, VersionPut
+from mys3d.registry.outcomes import Applied, Moment, VersionPut
 from mys3d.registry.transaction import Overlay
 from mys3d.registry.versions import check_hidden, check_live, check_nulls
 
@@ -371,7 +371,7 @@ def tx():
     found = Overlay(MemoryRows())
     versions.hide(found, 2, "k", marker(1, VersionId(3), True, 0))
     versions.hide(found, 2, "k", marker(1, VersionId(4), False, 0))
-    versions.put_live(found, 2, "other", marker(1, VersionId(9), False, 0))
+    versions.put_live(found, Moment(0, 0), 2, "other", marker(1, VersionId(9), False, 0))
     return found
 
 

@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 import trio
+from msgspec.structs import replace
 
 from mys3d.admin import calls
+from mys3d.admin.buckets.snapshot_diffs import diff_snapshots
 from mys3d.admin.buckets.snapshots import create_snapshot, delete_snapshot, list_snapshots
 from mys3d.api.services import Services
 from mys3d.errors import S3Error
@@ -28,7 +30,7 @@ from mys3d.registry.commands import CreateSnapshot
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Transaction
 from tests.simulation.archive import attempt
-from tests.simulation.node import BUCKET
+from tests.simulation.node import BUCKET, SimulatedNode
 from tests.simulation.workload import KEYS, ROW, call_of
 
 if TYPE_CHECKING:
@@ -46,6 +48,7 @@ class Snapshots:
     def __init__(self, world: "World") -> None:
         self.copies: dict[str, Copy] = {}  # of all that were ever taken, by name
         self.reads_count = 0
+        self._compared: dict[str, dict[str, object]] = {}  # what a diff compares of each key
         self._world = world
         self._dice = Random(world.dice.random() if world.profile.has_snapshots else 0)
         self._kept: list[str] = []  # known to exist, and their deletion was never asked for
@@ -64,6 +67,7 @@ class Snapshots:
                 rows = tx.scan(*keys.stretch(keys.LIVE + keys.number(command.bucket)))
                 live = {keys.key_of(key[1:]): versions.decode_version(row) for key, row in rows}
                 self.copies[command.name] = {key: (each.etag, each.length) for key, each in live.items()}
+                self._compared[command.name] = {key: (each.body, each.etag, each.content) for key, each in live.items()}
             return outcome
 
         with patch.object(CreateSnapshot, "apply", apply):
@@ -81,6 +85,7 @@ class Snapshots:
                 await attempt(node, partial(self._delete, self._dice.choice(self._kept)))
             elif roll < 0.5:
                 await attempt(node, self._list)
+                await attempt(node, partial(self._diff, node, self._kept[0], self._kept[-1]))
             else:
                 await attempt(node, partial(self._read, self._dice.choice(self._kept), self._dice.sample(KEYS, 3)))
 
@@ -130,6 +135,20 @@ class Snapshots:
         except S3Error as error:
             self._world.problems.append(f"a reader of snapshot {name} was told {error}")
         self.reads_count += 1
+
+    async def _diff(self, node: SimulatedNode, name: str, to: str, services: Services) -> None:
+        """The node uses its index, or scans if it has started or installed a copy of the registry since."""
+        assert node.node is not None, "a node that serves is alive"
+        index, request, found = node.node.changed_keys, calls.DiffSnapshots(BUCKET, name, to, limit=PAGE_KEYS), []
+        while True:
+            page = await diff_snapshots(services.ports, index, request)
+            found += [each.key for each in page.changes]
+            if not page.after:
+                break
+            request = replace(request, after=page.after)
+        before, after = self._compared[name], self._compared[to]
+        if found != (expected := sorted(key for key in before | after if before.get(key) != after.get(key))):
+            self._world.problems.append(f"the diff of {name} and {to} has {found}; their copies differ in {expected}")
 
     async def finish(self) -> str:
         """After the faults: read them whole and delete them. Returns why that failed; empty: none is left."""

@@ -187,3 +187,27 @@ def test_exfat_ignores_case_and_refuses_characters(lone_node: DevCluster, exfat:
     check(result, exfat / "to", {key: key.encode() for key in keys}, "demo")
     assert "does not keep file modes" in result.stderr and not (exfat / "to/_renamed").exists()
     assert json.loads(export(lone_node.data, exfat / "to").stdout)["written_count"] == 0
+
+
+def test_a_snapshot_is_compared_across_a_crash_and_exported(site: Site, tmp_path: Path) -> None:
+    (one,) = site.form(1, 2)
+    client, key = one.client(), {"MYS3D_ACCESS_KEY": ACCESS_KEY, "MYS3D_SECRET_KEY": SECRET_KEY}
+    objects = site.bodies | fill(client, BUCKET, 2) | {"log": b""}
+    for line in (b"first\n", os.urandom(20_000)):
+        client.put_object(Bucket=BUCKET, Key="log", Body=line, WriteOffsetBytes=len(objects["log"]))
+        objects["log"] += line
+    done("snapshot", "create", "--data", one.data, BUCKET, "monday")
+    client.put_object(Bucket=BUCKET, Key="log", Body=b"later\n", WriteOffsetBytes=len(objects["log"]))
+    for name in ("encrypted/0", "new"):
+        client.put_object(Bucket=BUCKET, Key=name, Body=b"later")
+    client.delete_object(Bucket=BUCKET, Key="encrypted/parts")
+    changes = "changed  encrypted/0\ndeleted  encrypted/parts\nchanged  log\nadded    new\n1 added, 2 changed, 1 deleted"
+    diff = ("snapshot", "diff", "--data", one.data, BUCKET, "monday")
+    assert done(*diff).strip() == changes
+    one.kill()
+    check(export(one.data, tmp_path / "from-node", "--snapshot", "monday"), tmp_path / "from-node", objects)
+    one.serve("start")
+    assert [done(*diff).strip() for _ in ("by a scan", "by the rebuilt index")] == [changes] * 2
+    done("backup", "--data", one.data, tmp_path / "backup")
+    result = export(tmp_path / "backup", tmp_path / "from-backup", "--snapshot", "monday", **key)
+    check(result, tmp_path / "from-backup", objects)

@@ -21,6 +21,7 @@ from mys3d.admin.calls.buckets import *
 from mys3d.admin.calls.lifecycle import *
 from mys3d.admin.calls.space import *
 from mys3d.admin.calls.snapshots import *
+from mys3d.admin.calls.snapshot_diffs import *
 from mys3d.admin.calls.restores import *
 from mys3d.admin.calls.access import *
 from mys3d.admin.calls.targets import *

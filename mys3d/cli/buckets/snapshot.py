@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.cli.buckets.snapshot_diff import snapshot_diff
 from mys3d.cli.buckets.snapshot_restore import COMMANDS as RESTORE_COMMANDS
 from mys3d.cli.buckets.snapshot_restore import bucket_argument, find_snapshot
 from mys3d.cli.calling import confirm, data_option
@@ -31,6 +32,9 @@ _KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
 @click.group(commands=RESTORE_COMMANDS)
 def snapshot() -> None:
     """Take, schedule, restore and delete snapshots of buckets."""
+
+
+snapshot.add_command(snapshot_diff)
 
 
 @snapshot.command("create")

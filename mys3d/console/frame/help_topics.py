@@ -58,6 +58,7 @@ TOPICS: Final[Mapping[str, str]] = {
     "restore_status.html": "use/snapshots#restore-a-snapshot",
     "scrub.html": "operate/integrity#scrub-for-bit-rot",
     "sign_in.html": "operate/console",
+    "snapshot_diff.html": "use/snapshots#compare-snapshots",
     "snapshots.html": "use/snapshots",
     "space.html": "operate/space",
     "successor.html": "operate/nodes#replace-a-failed-node",

@@ -25,6 +25,7 @@ from mys3d.node.running import run_node
 from mys3d.registry import entries, keys, queries, references, versions
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import Proposal, PutObject, encode_proposal
+from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
 
 Build = Callable[..., NodeConfig]
@@ -124,7 +125,7 @@ async def test_objects_whose_bytes_are_in_no_file_are_named(stopped: NodeConfig)
     assert bucket is not None
     blob = BlobRef(digest_of(b"bytes"), 5)
     version = Version(FORMAT, VersionId(1), True, Instant(1), 5, "e", InlineBlobs((blob,)), Content(""))
-    versions.put_live(overlay, bucket.id, ObjectKey("cat"), version)
+    versions.put_live(overlay, Moment(0, 0), bucket.id, ObjectKey("cat"), version)
     references.change(overlay, (), (blob,))
     store.write(overlay.writes())
     store.close()

@@ -1,0 +1,39 @@
+"""The call that compares snapshots. Its results are checked together with the index."""
+
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.buckets.snapshot_diffs import diff_snapshots
+from mys3d.errors import Reason, Rejected
+from mys3d.registry.commands import CreateSnapshot
+from tests.duties.buckets.test_changed_keys import Node
+from tests.registry import test_snapshots as histories
+
+
+async def test_a_snapshot_that_is_deleted_during_a_diff_ends_it(autojump_clock):
+    node = Node()
+    bucket = node.bucket()
+    node.done(CreateSnapshot(bucket, "s"))
+    node.before_scan = lambda: (histories.delete(node, bucket, "s"), node.done(CreateSnapshot(bucket, "s")))
+    with pytest.raises(Rejected) as refusal:
+        await node.diff("s")
+    assert refusal.value.reason is Reason.NO_SUCH_SNAPSHOT
+
+
+async def test_a_scan_ends_its_page_when_its_time_is_over(autojump_clock, monkeypatch):
+    monkeypatch.setattr(limits, "diff_step_rows_max", 1)
+    node = Node()
+    bucket = node.bucket()
+    node.put(bucket, *"abcdef")
+    node.done(CreateSnapshot(bucket, "s"))
+    node.put(bucket, "f")
+    node.start()
+    ports = SimpleNamespace(registry=node, clock=SimpleNamespace(monotonic=count(step=0.6).__next__))
+    pages = [await diff_snapshots(ports, node.changed_keys, calls.DiffSnapshots("photos", "s"))]
+    while after := pages[-1].after:
+        pages.append(await diff_snapshots(ports, node.changed_keys, calls.DiffSnapshots("photos", "s", after=after)))
+    assert [[each.key for each in page.changes] for page in pages] == [[], [], ["f"]]
