@@ -15,9 +15,9 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.auth.descriptions import may_read_metadata, may_read_tags
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
-from mys3d.model.encryption import Method
 from mys3d.model.objects import Version
 from mys3d.operations.call import Call, is_allowed
 from mys3d.operations.encryption import headers_of
@@ -58,18 +58,15 @@ async def page_of(
 
 async def _describe(call: Call, bucket: Bucket, page: Page, more: list[str], has_versions: bool) -> None:
     """Add the further elements of each entry to `more`. Raises Exhausted."""
-    head, tagging = call.acting("s3:GetObject"), call.acting("s3:GetObjectTagging")
     size = 0
     for entry in page.entries:
         size += _size_max(entry)
         if size >= limits.listed_slice_bytes:
             await trio.lowlevel.checkpoint()
             size = 0
-        version, elements = entry.version, ""
-        needs_key = version.sealing is not None and version.sealing.method == Method.CUSTOMER  # so does HeadObject
-        if not version.is_marker and not needs_key and await _may_read(head, bucket, entry, has_versions):
-            elements = _metadata(version)
-        if version.content.tags and await _may_read(tagging, bucket, entry, has_versions):
+        version, may = entry.version, partial(_may_read, call, bucket, entry, has_versions)
+        elements = _metadata(version) if await may_read_metadata(version, may) else ""
+        if version.content.tags and await may_read_tags(may):
             elements += xml.leaf("UserTags", urlencode(version.content.tags))
         more.append(elements)
 
@@ -109,9 +106,9 @@ def _canonical(name: str) -> str:
     return "-".join([word.capitalize() for word in name.split("-")])
 
 
-async def _may_read(call: Call, bucket: Bucket, entry: Entry, has_versions: bool) -> bool:
+async def _may_read(call: Call, bucket: Bucket, entry: Entry, has_versions: bool, action: str) -> bool:
     """The current version can be read with or without its id, and each way has a permission of its own."""
-    call = replace(call, key=entry.key)
+    call = replace(call.acting(action), key=entry.key)
     if entry.is_latest and await is_allowed(call, bucket, entry.version):
         return True
     if not has_versions:
