@@ -10,7 +10,7 @@ from typing import Final, NoReturn, TypeVar
 
 import msgspec
 
-from mys3d.admin.calls import Call, Request, right_to
+from mys3d.admin.calls import Call, Request, call_of, right_to
 from mys3d.api.pipeline import Demand, Exchange
 from mys3d.api.services import Services
 from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable
@@ -22,8 +22,10 @@ from mys3d.s3 import errors
 _Response = TypeVar("_Response")
 
 
-def demand_of(request: Request[object], context: Context, refusal: S3Error) -> Demand:
-    """On what a caller without the cluster key needs the permission of this call."""
+def demand_of(request: Request[object], context: Context, refusal: S3Error) -> Demand | None:
+    """On what a caller without the cluster key needs the permission of this call. None: it needs none."""
+    if not call_of(request).needs_permission:
+        return None
     return Demand(admin_resource(right_to(type(request)), getattr(request, "bucket", "")), context, refusal)
 
 
@@ -40,7 +42,7 @@ class AdminExchange(Exchange[_Response]):
         event: Event,
         answer: Callable[[Request[_Response]], Awaitable[_Response]],
         note: Callable[[Event], None],
-        visitor: tuple[Services, Demand] | None = None,
+        visitor: tuple[Services, Demand | None] | None = None,
     ) -> None:
         self.event = event
         self.services = None if visitor is None else visitor[0]

@@ -10,7 +10,17 @@ from typing import Final, TypeVar
 
 from mys3d.admin.access import console_links, encryption_keys, passwords, rights, users  # noqa: F401 # their handlers register themselves
 from mys3d.admin.access.console_links import Links
-from mys3d.admin.buckets import contents, handover, lifecycle, restores, snapshot_diffs, snapshots, trash  # noqa: F401 # their handlers register themselves
+from mys3d.admin.buckets import (  # noqa: F401 # their handlers register themselves
+    contents,
+    folder_sizes,
+    handover,
+    lifecycle,
+    restores,
+    search,
+    snapshot_diffs,
+    snapshots,
+    trash,
+)
 from mys3d.admin.calls import Endpoint, Request
 from mys3d.admin.declared import apply  # noqa: F401 # their handlers register themselves
 from mys3d.admin.handlers import handler_of

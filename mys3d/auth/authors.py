@@ -21,6 +21,7 @@ from mys3d.model.access import Credential
 from mys3d.model.authors import Author, AuthorKey
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
+from mys3d.policy.decide import Verdict
 from mys3d.policy.facts import Context, Principal, facts_of
 from mys3d.ports import Event, ObjectPorts
 from mys3d.registry import queries, users
@@ -63,8 +64,7 @@ async def check(ports: ObjectPorts, author: Author | None, needs: Iterable[Need]
     """
     if author is None:
         return
-    caller = _principal(ports.registry.view(), author, ports.clock.now())
-    context = Context(now=ports.clock.now, said=dict(author.request_facts))
+    caller, context = _as_sender(ports, author)
     budget = None if event is None else event.budget
     for need in needs:
         await trio.lowlevel.checkpoint()
@@ -75,6 +75,18 @@ async def check(ports: ObjectPorts, author: Author | None, needs: Iterable[Need]
             who = _called(ports.registry.view(), caller)
             refusal = Message("authors.lacks-permission", who=who, action=need.action, resource=need.resource_name)
             raise S3Error("AccessDenied", refusal)
+
+
+async def decide(ports: ObjectPorts, author: Author, need: Need) -> Verdict:
+    """The decision on one permission, for something that is left out instead of refused. Raises as `decide_now`."""
+    await trio.lowlevel.checkpoint()
+    caller, context = _as_sender(ports, author)
+    return await decide_now(ports, caller, need.action, need.resource, need.within(context))
+
+
+def _as_sender(ports: ObjectPorts, author: Author) -> tuple[Principal, Context]:
+    caller = _principal(ports.registry.view(), author, ports.clock.now())
+    return caller, Context(now=ports.clock.now, said=dict(author.request_facts))
 
 
 def _called(reader: Reader, caller: Principal) -> Message:

@@ -17,6 +17,7 @@ GROUPS: Final = {
     },
     "Buckets and objects": {
         "bucket, usage, quota": "Manage buckets; show and limit their size",
+        "find, du": "Search objects; show which folders take the space",
         "trash, undo, snapshot": "Keep and bring back what was deleted or changed",
         "import, replicate, target": "Copy from or to another store; send events",
     },
@@ -30,13 +31,12 @@ GROUPS: Final = {
         "disk, survive, reclaim": "Manage disks and redundancy; free space now",
         "maintenance, safe-to-stop": "Stop a node for a while",
         "drain, leave": "Move all data off a node that still runs",
-        "replace, remove": "Give up a node that is permanently lost",
+        "replace, remove, recover": "Give up a node that is lost, or most nodes",
     },
     "Checks and backups": {
         "health, alerts": "Probe a node; send problems to a webhook",
         "doctor, scrub, xray, lost": "Find and repair damage",
         "backup, restore, export": "Back up; turn a backup into a cluster or files",
-        "recover": "Continue with one node when most others are lost",
     },
     "Settings and tools": {
         "profile": "Use these commands from another machine",

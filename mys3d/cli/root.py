@@ -52,6 +52,8 @@ COMMANDS: Final = {
     "xray": ("mys3d.cli.cluster.xray", "xray", "Read all copies and shards of an object now, and say which are good."),
     "bucket": ("mys3d.cli.buckets.bucket", "bucket", "List, create, compress, count, empty and delete buckets."),
     "usage": ("mys3d.cli.buckets.usage", "usage", "Show exactly what buckets or users hold, and their quotas."),
+    "find": ("mys3d.cli.buckets.find", "find", "Find objects by name, size, date, type, tag or metadata."),
+    "du": ("mys3d.cli.buckets.find", "du", "Show which folders take the space, the largest first."),
     "quota": ("mys3d.cli.buckets.usage", "quota", "Show or change the limits of a bucket or a user."),
     "trash": ("mys3d.cli.buckets.trash", "trash", "Keep what is deleted or overwritten for some days."),
     "undo": ("mys3d.cli.buckets.trash", "undo", "Restore deleted or overwritten objects, or a deleted bucket."),

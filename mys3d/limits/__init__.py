@@ -20,6 +20,7 @@ from mys3d.limits.policies import *
 from mys3d.limits.records import *
 from mys3d.limits.requests import *
 from mys3d.limits.schedules import *
+from mys3d.limits.searches import *
 from mys3d.limits.sources import *
 from mys3d.limits.storage import *
 from mys3d.limits.units import *

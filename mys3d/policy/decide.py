@@ -137,6 +137,12 @@ class Verdict(msgspec.Struct, frozen=True):
         return not self.is_denied and any(found is _OUTSIDER for found in self._findings())
 
     @property
+    def has_policies(self) -> bool:
+        """False when ownership and grants alone have decided, which do not look at the query of a request."""
+        identity = self.principal.identity
+        return self.resource.attached is not None or (identity is not None and bool(identity.rights or identity.limits))
+
+    @property
     def follows_minio(self) -> bool:
         """True when a policy that was written for MinIO took part, so that the request is answered as it was there."""
         identity, attached = self.principal.identity, self.resource.attached

@@ -32,7 +32,7 @@ class Tally(msgspec.Struct, array_like=True):
     bytes_count: int = 0  # of all versions
 
 
-class _Head(msgspec.Struct, frozen=True, array_like=True):
+class Head(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The beginning of the row of a version."""
 
     format: int
@@ -51,8 +51,13 @@ class _Head(msgspec.Struct, frozen=True, array_like=True):
     history: msgspec.Raw = msgspec.Raw()
     original_length: int | None = None
 
+    @property
+    def length(self) -> int:
+        """As `Version.length`."""
+        return self.original_length or (self.size if self.sealing is None else self.sealing.length)
 
-_head: Final = decoder(_Head).decode
+
+_head: Final = decoder(Head).decode
 _INDEX_BYTES: Final = 8  # of a version or an upload, at the end of the key of its row
 
 
@@ -87,9 +92,7 @@ def count(reader: Reader, place: Place, after: bytes, limit: int, tally: Tally) 
             tally.markers_count += not found.etag
             tally.versions_count += found.etag != ""
             tally.objects_count += is_live
-            tally.bytes_count += found.original_length or (
-                found.size if found.sealing is None else found.sealing.length
-            )
+            tally.bytes_count += found.length
     return last or keys.UPLOADS
 
 
@@ -141,7 +144,7 @@ def removable(reader: Reader, place: Place, after: bytes, limit: int) -> Page:
     return page._replace(after=bytes([turn + 1]) if turn + 1 < len(_TABLES) else b"")
 
 
-def _exactly(found: _Head) -> Wanted:
+def _exactly(found: Head) -> Wanted:
     """This version and no other. All null versions of a key have the same name, so they are told apart by the rest."""
     if not found.is_null:
         return Wanted(found.id)

@@ -73,6 +73,32 @@ def shows(person: Person, *names: str) -> None:
 
 
 @pytest.mark.slow
+def test_objects_are_found_and_folders_are_measured(person: Person) -> None:
+    client = person.cluster.client()
+    client.create_bucket(Bucket="searched")
+    for key, size in (("a/small.sea", 1), ("b/large.sea", 900), ("b/other.txt", 50)):
+        client.put_object(Bucket="searched", Key=key, Body=bytes(size), Tagging=f"size={size}")
+    person.open("buckets")
+    person.press("Find objects")
+    person.fill("Search all buckets", "*.SEA")
+    shows(person, "searched/a/small.sea", "searched/b/large.sea")
+    person.press("Size")
+    shows(person, "searched/b/large.sea", "searched/a/small.sea")
+    person.find(".criteria summary").click()
+    person.fill("Tag", "size=1")
+    person.find(".criteria button").click()
+    shows(person, "searched/a/small.sea")
+    person.check_accessibility()
+    person.open("folder-sizes?bucket=searched")
+    shows(person, "b/", "a/")
+    person.check_accessibility()
+    person.press("Largest objects")
+    shows(person, "b/large.sea", "b/other.txt", "a/small.sea")
+    person.check_accessibility()
+    assert person.complaints() == []
+
+
+@pytest.mark.slow
 def test_objects_are_sorted_filtered_downloaded_copied_and_moved(person: Person, tmp_path: Path) -> None:
     client = person.cluster.client()
     for bucket in ("desk", "shelf"):

@@ -66,6 +66,7 @@ _SECTIONS: Final = {
     "integrity": "Verifying data",
     "status": "Status",
     "buckets": "Buckets",
+    "search": "Searches",
     "lifecycle": "Lifecycle rules",
     "space": "Usage, quotas and trash",
     "snapshots": "Snapshots",
@@ -113,9 +114,8 @@ def _call(call: Call) -> Iterator[str]:
     effect = _EFFECTS[call.right]
     if call.reads is not None and call.right is not Right.SECRETS:
         effect += ", or only reads, depending on its fields"
-    yield paragraph(
-        f"`{call.method} {API_PATH}/{call.name}` needs the permission `{right_to(call.record)}`. It {effect}."
-    )
+    needs = f"the permission `{right_to(call.record)}`" if call.needs_permission else "only the S3 permissions to list"
+    yield paragraph(f"`{call.method} {API_PATH}/{call.name}` needs {needs}. It {effect}.")
     if call.name == "settings":
         yield f"Each {_SETTINGS} is an optional field. The response has the values of all."
         return

@@ -201,7 +201,9 @@ def test_a_snapshot_is_compared_across_a_crash_and_exported(site: Site, tmp_path
     for name in ("encrypted/0", "new"):
         client.put_object(Bucket=BUCKET, Key=name, Body=b"later")
     client.delete_object(Bucket=BUCKET, Key="encrypted/parts")
-    changes = "changed  encrypted/0\ndeleted  encrypted/parts\nchanged  log\nadded    new\n1 added, 2 changed, 1 deleted"
+    changes = (
+        "changed  encrypted/0\ndeleted  encrypted/parts\nchanged  log\nadded    new\n1 added, 2 changed, 1 deleted"
+    )
     diff = ("snapshot", "diff", "--data", one.data, BUCKET, "monday")
     assert done(*diff).strip() == changes
     one.kill()

@@ -18,6 +18,7 @@ from mys3d.admin.calls.members import *
 from mys3d.admin.calls.disks import *
 from mys3d.admin.calls.integrity import *
 from mys3d.admin.calls.buckets import *
+from mys3d.admin.calls.search import *
 from mys3d.admin.calls.lifecycle import *
 from mys3d.admin.calls.space import *
 from mys3d.admin.calls.snapshots import *

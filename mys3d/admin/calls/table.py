@@ -43,6 +43,7 @@ class Call:
     secrets: Mapping[str, Secrecy] = field(default_factory=dict)  # fields that logs and terminals do not show
     needs_majority: bool = True  # as in `Declaration`
     revokes: Callable[[Any], bool] | None = None  # True for requests that only take access away
+    needs_permission: bool = True  # False: any user may call it, and its handler decides by their S3 permissions
 
     def changes(self, request: Request[object]) -> bool:
         return self.right is not Right.READ and not (self.reads is not None and self.reads(request))
@@ -84,12 +85,15 @@ def call(
     secrets: Mapping[str, Secrecy] | None = None,
     needs_majority: bool = True,
     revokes: Callable[[Any], bool] | None = None,
+    needs_permission: bool = True,
 ) -> Callable[[Record], Record]:
     """Put the decorated record into the table."""
 
     def enter(record: Record) -> Record:
         assert name not in CALLS, f"{name} is in the table twice"
-        made = Call(name, record, right, reads, method, has_bytes, secrets or {}, needs_majority, revokes)
+        made = Call(
+            name, record, right, reads, method, has_bytes, secrets or {}, needs_majority, revokes, needs_permission
+        )
         check_secrets(made.secrets, record.__struct_fields__)
         CALLS[name] = BY_RECORD[record] = made
         return record

@@ -47,7 +47,7 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
         for row, saved in zip(rows, ["SAVED", *map(_saved, found)], strict=True):
             row.insert(head.index("SIZE") + 1, saved)
     if any(each.snapshot_count for each in found):
-        snapshots = (_held(each.snapshot_count, each.snapshot_bytes) for each in found)
+        snapshots = (held_cell(each.snapshot_count, each.snapshot_bytes) for each in found)
         for row, held in zip(rows, ["SNAPSHOTS", *snapshots], strict=True):
             row.insert(-1, held)
     print_table(rows)
@@ -59,12 +59,12 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
 
 
 def _cells(used: calls.Used) -> list[str]:
-    others = [_held(used.uploads_count, used.uploads_bytes), _held(used.trash_count, used.trash_bytes)]
+    others = [held_cell(used.uploads_count, used.uploads_bytes), held_cell(used.trash_count, used.trash_bytes)]
     counts = (used.objects_count, used.versions_count - used.objects_count)
     return [used.name, *map(str, counts), size(used.bytes_count), *others, _limits(used) or "-"]
 
 
-def _held(count: int, bytes_count: int) -> str:
+def held_cell(count: int, bytes_count: int) -> str:
     return f"{count} ({size(bytes_count)})" if count else "-"
 
 

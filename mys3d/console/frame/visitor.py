@@ -16,8 +16,8 @@ from msgspec import ValidationError, convert, to_builtins
 from mys3d import limits
 from mys3d.admin.buckets.exposure import Exposure, exposure_of
 from mys3d.admin.buckets.usage import used_by
+from mys3d.admin.calls import BY_RECORD, Used, call_of, right_to
 from mys3d.admin.calls import Request as Record
-from mys3d.admin.calls import Used, call_of, right_to
 from mys3d.admin.exchange import AdminExchange, demand_of
 from mys3d.admin.fields import refusal
 from mys3d.api.pipeline import serve
@@ -142,6 +142,8 @@ class Visitor:
         `action`: as policies name it, such as s3:PutObject, or the record of a call of the admin API.
         A permission counts as missing when the budget of the page does not suffice to decide on it.
         """
+        if not isinstance(action, str) and not BY_RECORD[action].needs_permission:
+            return ""
         name = action if isinstance(action, str) else right_to(action)
         place = f"{bucket}/{key}"
         if (name, place) not in self._lacking:

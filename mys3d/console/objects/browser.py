@@ -1,7 +1,8 @@
 """The file browser: what is in a folder, sorted and filtered.
 
 S3 lists by name only. So a page reads a window of 2,000 entries, and sorts and filters within it. Its work
-does not grow with the folder, and it says when the folder is larger than the window.
+does not grow with the folder, and it says when the folder is larger than the window. Such a folder is sorted by size
+or date by a search.
 """
 
 from bisect import bisect_left
@@ -57,10 +58,13 @@ async def show(visit: Visit) -> Response:
     rows = [
         row for row in window.rows if wanted in row.key[len(prefix) :].casefold() and not _is_placeholder(row, prefix)
     ]
-    rows = in_order(rows, given.get("sort", "name"))
+    order = given.get("sort", "")
+    if (window.next or start) and not with_versions and order != "-name":
+        order = ""  # the largest objects of a window are not those of the folder
+    rows = in_order(rows, order)
     skip = _continuation(rows, given)
     shown = rows[skip : skip + limits.console_rows]
-    here = {name: given.get(name, "") for name in ("bucket", "prefix", "deleted", "sort", "filter")}
+    here = {name: given.get(name, "") for name in ("bucket", "prefix", "deleted", "filter")} | {"sort": order}
     query = here | {"starts": "on" if is_by_start else ""}
     following = query | dict(window.next) if window.next else None
     if skip + len(shown) < len(rows):

@@ -104,7 +104,7 @@ async def count(visitor: Visitor, selection: Selection) -> Counted:
     """Count for a bounded time. Raises Refusal."""
     walk, clock = Walk(selection, len(selection.rows)), visitor.ports.clock
     total, size = len(selection.rows), sum(row.size for row in selection.rows)
-    count_max = total + limits.console_search_pages * limits.list_keys_max
+    count_max = total + limits.console_counted_pages * limits.list_keys_max
     until = clock.monotonic() + limits.contents_call_seconds  # a form may name a thousand folders
     while not walk.is_over:
         rows = await walk.take(visitor, limits.list_keys_max)

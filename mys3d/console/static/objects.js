@@ -50,10 +50,10 @@
   // Returns a function that fetches an address, and forgets each answer that a later request has overtaken.
   const latest = () => {
     let count = 0;
-    return async (address, use) => {
+    return async (address, use, options) => {
       const number = ++count;
       try {
-        const response = await fetch(address), html = await response.text();
+        const response = await fetch(address, options), html = await response.text();
         if (number === count) use(response, new DOMParser().parseFromString(html, "text/html"));
       } catch (error) {
         console.warn(error);
@@ -63,20 +63,47 @@
   };
   const fetchPage = latest(), fetchFolders = latest();
 
-  const refresh = () => fetchPage(location.href, (response, page) => {
+  const showPage = (response, page) => {
     const old = find("objects"), fresh = page.getElementById("objects"), focused = document.activeElement.id;
     if (fresh) {
       old.replaceWith(fresh);
       htmx.process(fresh);
       takeUsage(page);
       if (focused && document.activeElement === document.body) find(focused)?.focus();
+      continueScan(focused);
     } else if (response.status === 404 && old.dataset.folderAddress) {
       sessionStorage.setItem(CARRIED, find("work").innerHTML);
       location.replace(old.dataset.folderAddress);
     } else {
       location.reload(); // the page says what is wrong
     }
-  });
+  };
+
+  const refresh = () => fetchPage(location.href, showPage);
+
+  const showScan = (form, isRunning) => {
+    form.querySelector("progress").hidden = find("stop-scan").hidden = !isRunning;
+    find("continue-scan").hidden = isRunning;
+  };
+
+  // A search, or the measuring of folders, advances only while this page asks for its next part.
+  const continueScan = (focused) => {
+    const form = find("scanning");
+    if (!form) return;
+    showScan(form, true);
+    if (focused?.endsWith("-scan")) find("stop-scan").focus();
+    fetchPage(form.action, (response, page) => {
+      if (find("stop-scan")?.hidden) return;
+      if (response.ok) return showPage(response, page);
+      showScan(form, false);
+      say(page.querySelector("main .empty p")?.textContent ?? document.body.dataset.offline);
+    }, { method: "POST", body: new URLSearchParams(new FormData(form)) });
+  };
+
+  const stopScan = () => {
+    showScan(find("scanning"), false);
+    find("continue-scan").focus();
+  };
 
   const showAddress = (address) => {
     history.replaceState(null, "", address);
@@ -116,7 +143,11 @@
     else if ("picksAll" in data) select(boxes(), target.checked);
     else if ("clears" in data) select(boxes(), false);
     else if ("refreshes" in data) refresh();
-    else if ("dismisses" in data) find("work").replaceChildren();
+    else if ("stops" in data) stopScan();
+    else if ("continues" in data) {
+      event.preventDefault();
+      continueScan(target.id);
+    } else if ("dismisses" in data) find("work").replaceChildren();
     else if ("downloads" in data) target.closest(":popover-open")?.hidePopover();
     else if ("folder" in data) {
       chooseFolder(target.form, data.folder);
@@ -129,6 +160,11 @@
       select(all.slice(Math.min(...ends), Math.max(...ends) + 1), target.checked);
       anchor = target;
     }
+  });
+
+  // The button is replaced with each part of a scan, which may happen in the middle of a click.
+  document.addEventListener("mousedown", ({ target }) => {
+    if (target.id === "stop-scan") stopScan();
   });
 
   document.addEventListener("input", ({ target }) => {
@@ -160,5 +196,6 @@
     }
     showFolders();
   }).observe(find("work"), { childList: true });
+  continueScan();
   addEventListener("pageshow", showSelection); // a browser that comes back to the page remembers what was selected
 }

@@ -1,0 +1,70 @@
+"""Lets a long computation in a thread use the time in which the event loop is idle.
+
+A thread that computes keeps the GIL for a whole switch interval each time that the loop releases it, and one request
+releases it many times. So this thread works in short batches, and between them waits until the loop has nothing to do.
+
+Invariant: one such computation runs at a time. It is never starved: a busy loop delays each batch by a bounded time.
+Source: docs/decisions/0126-searches-scan-the-registry.md.
+"""
+
+import sys
+import threading
+import time
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from itertools import islice
+from typing import Final, TypeVar
+
+import trio
+
+from mys3d import limits
+from mys3d.runtime.per_run import per_run
+
+T = TypeVar("T")
+_turn: Final = per_run(trio.Lock)
+_HANDOVER_SECONDS: Final = 1e-6  # a sleep of any length lets a thread that waits for the GIL take it
+
+
+class Pacer:
+    """Paces a thread by the event loop on which it was made."""
+
+    def __init__(self) -> None:
+        self._loop_thread: Final = threading.get_ident()
+
+    def batches(self, items: Iterator[T], seconds: float) -> Iterator[list[T]]:
+        """Yield batches for about so many seconds, and pause between them. An empty one marks the end of `items`.
+
+        Their size follows the time that reading and using them takes.
+        """
+        if threading.get_ident() == self._loop_thread:  # a registry in memory has no threads, and no real time
+            while True:
+                yield list(islice(items, limits.background_batch_rows_max))
+        count, stop = 1, time.perf_counter() + seconds
+        while True:
+            began = time.perf_counter()
+            yield list(islice(items, count))
+            now = time.perf_counter()
+            if now >= stop:
+                return
+            fitting = int(count * limits.background_batch_seconds / max(now - began, _HANDOVER_SECONDS))
+            count = max(1, min(fitting, 4 * count, limits.background_batch_rows_max))
+            self._wait_for_idle_loop(now + limits.background_wait_seconds)
+
+    def _wait_for_idle_loop(self, until: float) -> None:
+        """The loop is idle if it uses no CPU time while the GIL is free."""
+        while True:
+            before = self._loop_nanoseconds()
+            time.sleep(_HANDOVER_SECONDS)
+            if self._loop_nanoseconds() == before or time.perf_counter() >= until:
+                return
+
+    def _loop_nanoseconds(self) -> int:
+        """Other systems have no such clock, so there a thread only releases the GIL between its batches."""
+        return time.clock_gettime_ns(time.pthread_getcpuclockid(self._loop_thread)) if sys.platform == "linux" else 0
+
+
+@asynccontextmanager
+async def in_background() -> AsyncIterator[Pacer]:
+    """Wait for the turn of this task, and yield the pacer for its thread."""
+    async with _turn():
+        yield Pacer()
