@@ -178,4 +178,8 @@ bench-seeks: setup ## Measure which share of the sequential rate of hard disks a
 bench-snapshots: setup ## Measure snapshots of a million objects, and writes beside them
 	@$(BIN)/python -u -m bench.snapshots $(ARGS)
 
+.PHONY: bench-find
+bench-find: setup ## Measure find and du in a million objects, and mc find on MinIO; ARGS="--keep DIR"
+	@PATH=$$($(BIN)/python -m bench.stores minio) && exec $(BIN)/python -u -m bench.find $(ARGS)
+
 include tests/campaigns.mk

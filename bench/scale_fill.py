@@ -80,24 +80,28 @@ class StoppedNode:
 
     def fill(self, keys: Iterator[str], length: int, tells: Tells) -> None:
         """Make an object of each key."""
+        self.store(((key, body_of(key, length), _CONTENT) for key in keys), tells)
+
+    def store(self, objects: Iterator[tuple[str, bytes, Content]], tells: Tells) -> None:
+        """Make objects with these keys, bodies and descriptions. No two bodies may be equal."""
         done = 0
-        while batch := [(key, body_of(key, length)) for key in islice(keys, _BLOBS_AT_ONCE)]:
-            blobs = [NewBlob(digest_of(body), (body,), length, self._gc_epoch) for _, body in batch]
+        while batch := list(islice(objects, _BLOBS_AT_ONCE)):
+            blobs = [NewBlob(digest_of(body), (body,), len(body), self._gc_epoch) for _, body, _ in batch]
             self._blobs.commit(blobs)
-            commands = [self._put(key, body, blob) for (key, body), blob in zip(batch, blobs, strict=True)]
+            commands = [self._put(*each, blob) for each, blob in zip(batch, blobs, strict=True)]
             for start in range(0, len(commands), _ENTRIES_AT_ONCE):
                 self._apply(commands[start : start + _ENTRIES_AT_ONCE])
             done += len(batch)
             tells(done)
 
-    def _put(self, key: str, body: bytes, blob: NewBlob) -> PutObject:
+    def _put(self, key: str, body: bytes, content: Content, blob: NewBlob) -> PutObject:
         return PutObject(
             self._bucket,
             ObjectKey(key),
             blob.length,
             hashlib.md5(body, usedforsecurity=False).hexdigest(),
             InlineBlobs((BlobRef(blob.digest, blob.length),)),
-            _CONTENT,
+            content,
             (),
             self._layout_epoch,
             self._gc_epoch,

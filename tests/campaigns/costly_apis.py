@@ -46,6 +46,8 @@ PREVIEWED: Final = {
     "columns.parquet": _FOOTER + len(_FOOTER).to_bytes(4, "little") + b"PAR1",
 }
 DEEP_KEYS: Final = [f"deep/{number:04}{'/' * 1_000}x" for number in range(1_000)]
+SEARCHED_KEYS: Final = [f"{number:04}{chr(1) * 200}/{'/' * 200}{'ab' * 300}" for number in range(5_000)]
+_NEARLY_FITTING: Final = f"*{'a?' * (limits.search_wildcards_max - 2)}b*"
 _FIELD: Final = re.compile(r'(?:given\[|given\.get\(|listed\()"([\w-]+)"')
 
 
@@ -126,6 +128,29 @@ def _admin(port: int, operator: Operator) -> Iterator[Costly]:
             headers = {"authorization": operator.sign(call.method, target, body)}
             request = _request(f"admin {name} of {what}", call.method, port, target, headers, body)
             yield Costly(request.name, request.method, request.data, is_admin=True, is_repeatable=False)
+
+
+def of_searches(port: int, bucket: str, operator: Operator) -> Iterator[Costly]:
+    """The most expensive searches in a bucket with `SEARCHED_KEYS`. The console makes the calls, and draws too."""
+    for what, path, fields in (
+        ("a pattern that nearly fits everywhere", "/search", {"text": _NEARLY_FITTING}),
+        ("a type that nearly fits everywhere", "/search", {"content_type": _NEARLY_FITTING}),
+        ("a text that nearly fits everywhere", "/search", {"text": "ab" * 49 + "b"}),
+        ("everything by date", "/search", {"sort": "-date", "tags": "0", "metadata": "m0"}),
+        ("everything in all buckets", "/search", {"sort": "-size", "bucket": ""}),
+        ("a folder for each key", "/folder-sizes", {}),
+    ):
+        target = f"{path}?{urlencode({'bucket': bucket} | fields)}"
+        request = _request(f"search for {what}", "GET", port + 1, target, {"cookie": operator.cookie}, b"")
+        yield Costly(request.name, "GET", request.data, is_admin=True)
+    for name, given in (
+        ("object-find", {"order": "newest", "with_details": True, "tags": [str(number) for number in range(10)]}),
+        ("folder-sizes", {"depth": limits.search_depth_max}),
+    ):
+        target, body = f"{API_PATH}/{name}", json.dumps(given).encode()
+        headers = {"authorization": operator.sign("POST", target, body)}
+        request = _request(f"the largest response of {name}", "POST", port + 1, target, headers, body)
+        yield Costly(request.name, "POST", request.data, is_admin=True, is_repeatable=False)
 
 
 def _console(port: int, bucket: str, operator: Operator) -> Iterator[Costly]:

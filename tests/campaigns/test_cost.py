@@ -35,7 +35,7 @@ from tests.campaigns.checks import Verdict
 from tests.campaigns.client import Answer, Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.costly import LINE_BYTES, OFFSET, Pairs, Place, everything, of_extensions
-from tests.campaigns.costly_apis import DEEP_KEYS, FORM, PREVIEWED, Operator
+from tests.campaigns.costly_apis import DEEP_KEYS, FORM, PREVIEWED, SEARCHED_KEYS, Operator, of_searches
 from tests.campaigns.costly_policies import prepare_policies, under_policies
 from tests.campaigns.siege import Costly, Siege, Wait, Watch, cpu_seconds, processes, send_once
 from tests.free_ports import free_port_run
@@ -234,6 +234,35 @@ def test_no_extension_of_minio_keeps_a_node_from_saying_that_it_lives(
         verdict.figures[f"once: {outcome.name}"] = f"{', '.join(outcome.answers)}, {seconds:.2f} CPU seconds"
     outcomes = [besiege(cluster, [each], CONNECTIONS) for each in requests]
     report(verdict, "extensions", [*outcomes, besiege(cluster, requests, CONNECTIONS_MIXED[-1])])
+    memory = resident_bytes_max(cluster.nodes[cluster.names[0]].pid) / MIB
+    verdict.figures["memory at most"] = f"{memory:.0f} MiB"
+    verdict.problems += [*cluster.crashes, *([f"{memory:.0f} MiB of memory"] if memory > RSS_MIB_MAX else [])]
+    verdict.conclude()
+
+
+@pytest.mark.campaign
+def test_no_search_keeps_a_node_from_saying_that_it_lives(loopback_cluster: Callable[..., Cluster], seed: int) -> None:
+    cluster, verdict = loopback_cluster(1), Verdict("cost of searches", seed)
+    port = cluster.places[0].port
+    signer, tags = Signer(KEYS, f"127.0.0.1:{port}"), urlencode(dict.fromkeys(range(10), "t" * 256))
+    described = [("content-type", "ab" * 127), ("x-amz-tagging", tags)]
+    described += [(f"x-amz-meta-m{number}", "m" * 10) for number in range(100)]
+
+    def put(key: str) -> int:
+        with closing(Connection("127.0.0.1", port, KEYS)) as connection:
+            return connection.say("PUT", signer.head("PUT", f"/{BUCKET}/{key}", headers=described, length=0)).status
+
+    with ThreadPoolExecutor(16) as pool:
+        assert set(pool.map(put, SEARCHED_KEYS)) == {200}
+    requests = list(of_searches(port, BUCKET, sign_in(cluster)))
+    repeatable = [each for each in requests if each.is_repeatable]
+    for seconds, outcome in sweep(cluster, requests):
+        assert list(outcome.answers) == ["200"], outcome
+        verdict.figures[f"once: {outcome.name}"] = f"{outcome.held_ms:.0f} ms, {seconds:.2f} CPU seconds"
+        if all(each.name != outcome.name for each in repeatable):
+            judge(verdict, outcome)
+    outcomes = [besiege(cluster, [each], CONNECTIONS) for each in repeatable]
+    report(verdict, "searches", [*outcomes, besiege(cluster, repeatable, CONNECTIONS_MIXED[-1])])
     memory = resident_bytes_max(cluster.nodes[cluster.names[0]].pid) / MIB
     verdict.figures["memory at most"] = f"{memory:.0f} MiB"
     verdict.problems += [*cluster.crashes, *([f"{memory:.0f} MiB of memory"] if memory > RSS_MIB_MAX else [])]
