@@ -76,6 +76,7 @@ class Reason(enum.StrEnum):
     DISKS_UNFIT = "disks-unfit"
     NO_SUCH_SNAPSHOT = "no-such-snapshot"
     HAS_SNAPSHOTS = "has-snapshots"
+    SNAPSHOT_PROTECTED = "snapshot-protected"
     NO_SUCH_RESTORE = "no-such-restore"
     NO_SUCH_IMPORT = "no-such-import"
     CODING_PLAN_OLD = "coding-plan-old"

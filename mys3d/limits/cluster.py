@@ -15,6 +15,9 @@ snapshots_max: Final = 256  # Snapshots of a bucket; as many deleted ones may wa
 scheduled_snapshots_max: Final = 240
 # Further reserved snapshots: the new one before the oldest is deleted, and one being restored.
 scheduled_snapshots_spare: Final = 2
+snapshot_lock_days_max: Final = 366  # How far ahead the lock of a snapshot may end. It can be extended later.
+# The share of a bucket whose loss raises the alarm, unless its schedule sets another. Measured: decision 124.
+mass_change_percent: Final = 65
 # How long a snapshot schedule waits at most after a new leader, a clock change or a refusal.
 snapshot_schedule_tick_seconds: Final = 60.0
 snapshot_name_chars_max: Final = 40  # The length of the name of a snapshot.

@@ -28,6 +28,12 @@ def span(seconds: float) -> str:
     return f"{max(0.0, seconds):.0f} s"
 
 
+def exact_span(seconds: int) -> str:
+    """The inverse of `parse_span`: `36h`, `7d`."""
+    unit = next(unit for unit in reversed(_TIMES) if seconds % _TIMES[unit] == 0)
+    return f"{seconds // _TIMES[unit]}{unit}"
+
+
 def odds(probability: float) -> int:
     """The N of "1 in N", to one digit and at most a billion: the models behind such figures are no more precise."""
     return round(float(f"{1 / max(probability, 1e-9):.0e}"))

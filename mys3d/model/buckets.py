@@ -57,6 +57,7 @@ class Bucket(msgspec.Struct, frozen=True, array_like=True):
     newest_snapshot: int = 0  # its id; 0: it has no snapshots
     highest_snapshot: int = 0  # the highest id that saved rows may have, also of a deleted snapshot; 0: there are none
     compresses: bool = False  # new objects and parts, unless they are encrypted
+    has_alarm: bool = False  # its deletes and overwrites are counted, for the alarm for mass changes
 
     @property
     def charges_requesters(self) -> bool:

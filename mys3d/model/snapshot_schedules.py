@@ -13,6 +13,8 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.messages.units import exact_span
+from mys3d.model.snapshots import fault_of_lock
 
 HOUR_MS: Final = limits.day_ms // 24
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -65,6 +67,68 @@ class Retention(msgspec.Struct, frozen=True):
         return f"a schedule keeps 0 to {limits.scheduled_snapshots_max} snapshots in all, found {self}"
 
 
+class Locks(msgspec.Struct, frozen=True):
+    """For how many seconds a schedule locks the snapshots of each period. 0: it does not lock them."""
+
+    hourly: int = 0
+    daily: int = 0
+    weekly: int = 0
+
+    @property
+    def longest(self) -> int:
+        return max(self.hourly, self.daily, self.weekly)
+
+    def of(self, period: Period) -> int:
+        seconds: int = getattr(self, period)
+        return seconds
+
+
+class ScheduleSettings(msgspec.Struct, frozen=True):
+    """What an operator sets of a schedule."""
+
+    retention: Retention = Retention()
+    locks: Locks = Locks()
+    alarm_percent: int = 0  # the share of the bucket whose loss raises the alarm; 0: it has no alarm
+    time_zone: str = ""  # empty: UTC
+
+    def __str__(self) -> str:
+        tiers = [
+            f"{count} {period}" + (f" locked for {exact_span(seconds)}" if (seconds := self.locks.of(period)) else "")
+            for period in Period
+            if (count := self.retention.of(period))
+        ]
+        alarm = [f"with an alarm at {self.alarm_percent} %"] if self.alarm_percent else []
+        return ", ".join(tiers + alarm) or "none"
+
+    @property
+    def slots(self) -> Retention:
+        """How many snapshots of each period may exist at a time: a lock can keep more than the count."""
+        locked = (-(-1000 * self.locks.of(period) // (period.hours * HOUR_MS)) for period in Period)
+        counts = map(self.retention.of, Period)
+        return Retention(*(max(count, each + 1) if each else count for count, each in zip(counts, locked, strict=True)))
+
+    @property
+    def watched(self) -> list[Period]:
+        """The periods in which the alarm counts. Weeks only if there is no other: prunes rewrite most data in one."""
+        periods = [period for period in Period if self.retention.of(period)]
+        return [period for period in periods if period is not Period.WEEKLY] or periods
+
+    def fault(self) -> str:
+        fault = self.retention.fault() or next(filter(None, map(fault_of_lock, map(self.locks.of, Period))), "")
+        if fault or self.slots.total <= limits.scheduled_snapshots_max:
+            return fault
+        return f"with these locks the schedule would keep {self.slots}, and {limits.scheduled_snapshots_max} fit"
+
+    def strengthened_by(self, other: "ScheduleSettings") -> "ScheduleSettings":
+        """The stronger of both in each setting. The zone stays, since another one would begin new periods."""
+        return ScheduleSettings(
+            Retention(*(max(self.retention.of(period), other.retention.of(period)) for period in Period)),
+            Locks(*(max(self.locks.of(period), other.locks.of(period)) for period in Period)),
+            min(filter(None, (self.alarm_percent, other.alarm_percent)), default=0),
+            self.time_zone,
+        )
+
+
 class SnapshotSchedule(msgspec.Struct, frozen=True, array_like=True):
     """The schedule of a bucket, and its state."""
 
@@ -73,6 +137,16 @@ class SnapshotSchedule(msgspec.Struct, frozen=True, array_like=True):
     trouble: str = ""  # why the last snapshot was refused; empty: it was taken
     failing_since: int = 0
     time_zone: str = ""  # empty: UTC
+    locks: Locks = Locks()
+    alarm_percent: int = 0
+
+    @property
+    def settings(self) -> ScheduleSettings:
+        return ScheduleSettings(self.retention, self.locks, self.alarm_percent, self.time_zone)
+
+    @property
+    def protects(self) -> bool:
+        return bool(self.locks.longest or self.alarm_percent)
 
     def due(self, time: int, offset_ms: int = 0) -> list[Period]:
         """The periods that lack their snapshot at this time.

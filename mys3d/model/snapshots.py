@@ -30,6 +30,13 @@ class Snapshot(msgspec.Struct, frozen=True, array_like=True):
     objects_count: int | None = None  # None: the bucket was still being counted
     bytes_count: int | None = None  # of these objects; None: not known, because the bucket had older versions
     schedule: str = ""  # the period whose schedule took it, and will delete it; empty: it stays until it is deleted
+    locked_until: int = 0  # before this time of the registry's clock nothing deletes it; 0: it was never locked
+
+
+def fault_of_lock(seconds: int) -> str:
+    """Why a lock cannot be this long; empty: it can."""
+    is_right = 0 <= 1000 * seconds <= limits.snapshot_lock_days_max * limits.day_ms
+    return "" if is_right else f"a snapshot can be locked for at most {limits.snapshot_lock_days_max} days at a time"
 
 
 def fault_of_name(name: str) -> str:

@@ -35,6 +35,7 @@ class BucketNameRow(msgspec.Struct, frozen=True, array_like=True):
     trash_days: int = 0
     newest_snapshot: int = 0
     highest_snapshot: int = 0
+    has_alarm: bool = False
 
 
 class OrphansRow(msgspec.Struct, frozen=True, array_like=True):
@@ -99,6 +100,11 @@ def snapshot_ids(reader: Reader, bucket_id: BucketId) -> tuple[int, int]:
         return 0, 0
     bucket = _bucket_name(row)
     return bucket.newest_snapshot, bucket.highest_snapshot
+
+
+def has_alarm(reader: Reader, bucket_id: BucketId) -> bool:
+    row = reader.get(keys.bucket_name(bucket_id))
+    return row is not None and _bucket_name(row).has_alarm
 
 
 def keeps_nothing_removed(reader: Reader, bucket_id: BucketId) -> bool:
@@ -169,7 +175,7 @@ def buckets_of(reader: Reader, owner: UserId, after: str, limit: int) -> list[Bu
 
 def put_bucket(tx: Transaction, record: Bucket) -> None:
     tx.put(keys.bucket(record.name), encode(record))
-    snapshots = record.newest_snapshot, record.highest_snapshot
+    snapshots = record.newest_snapshot, record.highest_snapshot, record.has_alarm
     row = BucketNameRow(
         FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days, *snapshots
     )
@@ -309,6 +315,9 @@ class DeleteBucket(msgspec.Struct, frozen=True, array_like=True, tag="rb"):
         drop_bucket(tx, self.bucket, self.name)
         drop_cors(tx, self.bucket)
         tx.delete(keys.ended_restore(self.bucket))
+        for key in (keys.baselines(self.bucket), keys.alarm(self.bucket), keys.pending_schedule(self.bucket)):
+            if tx.get(key) is not None:
+                tx.delete(key)
         for key, _ in tx.scan(*keys.stretch(keys.document(self.bucket, ""))):
             tx.delete(key)
         users.drop_bucket_name(tx, found.owner, self.name)

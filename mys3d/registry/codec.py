@@ -46,6 +46,7 @@ _GROWN: Final[Mapping[str, int]] = {
     "Replication": 2,
     "Rights": 13,
     "Schedule": 19,
+    "Snapshot": 7,
     "SnapshotSchedule": 4,
     "Upload": 10,
     "User": 5,

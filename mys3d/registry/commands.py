@@ -86,7 +86,13 @@ from mys3d.registry.schedules import (
 )
 from mys3d.registry.sign_outs import SignOut
 from mys3d.registry.single_machine import ReportCopied, SetSingleWriter
-from mys3d.registry.snapshot_schedules import SetSnapshotSchedule, TakeScheduledSnapshot
+from mys3d.registry.snapshot_locks import CreateLockedSnapshot, LockSnapshot, ReleaseSnapshots
+from mys3d.registry.snapshot_schedules import (
+    ApplyPendingSchedule,
+    SetProtectedSchedule,
+    SetSnapshotSchedule,
+    TakeScheduledSnapshot,
+)
 from mys3d.registry.snapshots import (
     CreateSnapshot,
     DeleteBucketWithSnapshots,
@@ -208,6 +214,11 @@ Command = (
     | UndoBucket
     | SetSnapshotSchedule
     | TakeScheduledSnapshot
+    | SetProtectedSchedule
+    | ApplyPendingSchedule
+    | CreateLockedSnapshot
+    | LockSnapshot
+    | ReleaseSnapshots
     | CreateSnapshot
     | DeleteSnapshot
     | DeleteBucketWithSnapshots
@@ -286,6 +297,7 @@ __all__ = [
     "AppendObject",
     "Appending",
     "ApplyImportSteps",
+    "ApplyPendingSchedule",
     "BeginImport",
     "BeginLayout",
     "BeginRestore",
@@ -306,6 +318,7 @@ __all__ = [
     "CountBucket",
     "CreateBucket",
     "CreateKey",
+    "CreateLockedSnapshot",
     "CreateSnapshot",
     "CreateToken",
     "CreateUpload",
@@ -337,6 +350,7 @@ __all__ = [
     "LimitUser",
     "LinkSavedRows",
     "LockBucket",
+    "LockSnapshot",
     "LockVersion",
     "MarkReplica",
     "NoteKeyUses",
@@ -359,6 +373,7 @@ __all__ = [
     "RecordBackup",
     "RecordCopies",
     "ReleaseLayout",
+    "ReleaseSnapshots",
     "RemoveMember",
     "RemoveSchedule",
     "RemoveTarget",
@@ -391,6 +406,7 @@ __all__ = [
     "SetForm",
     "SetOwnership",
     "SetPassword",
+    "SetProtectedSchedule",
     "SetReplication",
     "SetRights",
     "SetSingleWriter",

@@ -35,6 +35,7 @@ from mys3d.registry import (
     schedules,
     sign_outs,
     single_machine,
+    snapshot_schedules,
     snapshots,
     targets,
     trash,
@@ -77,6 +78,7 @@ _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.COUNTERS: 9,
     keys.SIGN_OUTS: 17,
     keys.SWEEPS: 9,
+    keys.PROTECTION: 10,
 } | dict.fromkeys(_SINGLES, 1)
 _NAMED: Final = (
     keys.BUCKETS, keys.CREDENTIALS, keys.DOCUMENTS, keys.ENCRYPTION_KEYS, keys.LIVE, keys.MEMBERS, keys.NULLS,
@@ -122,6 +124,7 @@ def _all(reader: Reader) -> Iterator[str]:
         trash.check_trash,
         snapshots.check_snapshots,
         snapshots.check_links,
+        snapshot_schedules.check_protection,
         restores.check_restores,
         imports.check_imports,
         deleted_buckets.check_deleted_buckets,

@@ -93,6 +93,7 @@ SINGLE_COPIES: Final = b"0"
 SNAPSHOTS: Final = b"#"
 SAVED: Final = b"$"
 SWEEPS: Final = b"%"
+PROTECTION: Final = b"^"
 LINKS: Final = b"."
 RESTORES: Final = b"&"
 IMPORTS: Final = b"("
@@ -383,6 +384,20 @@ def trash_queue(expires_at: int, trashed_key: bytes) -> bytes:
 
 def snapshot(bucket: BucketId, name: str) -> bytes:
     return SNAPSHOTS + number(bucket) + name.encode()
+
+
+def baselines(bucket: BucketId) -> bytes:
+    return PROTECTION + b"b" + number(bucket)
+
+
+def alarm(bucket: BucketId | None = None) -> bytes:
+    """None: the prefix of all."""
+    return PROTECTION + b"a" + (b"" if bucket is None else number(bucket))
+
+
+def pending_schedule(bucket: BucketId | None = None) -> bytes:
+    """None: the prefix of all."""
+    return PROTECTION + b"p" + (b"" if bucket is None else number(bucket))
 
 
 def saved(name_of_key: bytes, snapshot_id: int) -> bytes:

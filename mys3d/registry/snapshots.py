@@ -7,6 +7,7 @@ a sweep goes through the bucket's saved rows in bounded steps, and each step lea
 from bisect import bisect, bisect_left
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
 from itertools import groupby, islice
 from operator import attrgetter
 from typing import Final
@@ -20,10 +21,22 @@ from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketId, BucketName, ObjectKey, VersionId
 from mys3d.model.objects import Version
 from mys3d.model.restores import Restore
-from mys3d.model.snapshot_schedules import Period, Retention, SnapshotSchedule, fault_of_manual_name
+from mys3d.model.snapshot_schedules import Period, ScheduleSettings, SnapshotSchedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, SnapshotId, fault_of_name
 from mys3d.model.usage import Held
-from mys3d.registry import bodies, buckets, counters, faults, keys, links, references, snapshot_rows, trash, versions
+from mys3d.registry import (
+    bodies,
+    buckets,
+    counters,
+    faults,
+    keys,
+    links,
+    mass_changes,
+    references,
+    snapshot_rows,
+    trash,
+    versions,
+)
 from mys3d.registry.buckets import DeleteBucket
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.documents import Document
@@ -43,29 +56,71 @@ class Sweep(msgspec.Struct, frozen=True, array_like=True):
 SCHEDULE: Final = Document("snapshot-schedule", SnapshotSchedule)
 _Saved = list[tuple[int, Version]]  # the rows of one key, oldest first, each with the snapshot for which it was saved
 
-_snapshot: Final = decoder(Snapshot).decode
+decode_snapshot: Final = decoder(Snapshot).decode
 _restore: Final = decoder(Restore).decode
 _sweep: Final = decoder(Sweep).decode
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_LAST_MS: Final = (datetime(9999, 1, 1, tzinfo=UTC) - _EPOCH) // timedelta(milliseconds=1)
 _ROWS_OF_RELEASE: Final = 8  # that are touched to release a saved version, beside those of its blobs
 
 
 def find(reader: Reader, bucket: BucketId, name: str) -> Snapshot | None:
     row = reader.get(keys.snapshot(bucket, name))
-    return None if row is None else _snapshot(row)
+    return None if row is None else decode_snapshot(row)
 
 
 def of_bucket(reader: Reader, bucket: BucketId) -> list[Snapshot]:
     """Oldest first; at most `limits.snapshots_max`."""
     rows = reader.scan(*keys.stretch(keys.snapshot(bucket, "")))
-    return sorted((_snapshot(row) for _, row in rows), key=lambda snapshot: snapshot.id)
+    return sorted((decode_snapshot(row) for _, row in rows), key=lambda snapshot: snapshot.id)
 
 
-def room(snapshots: Sequence[Snapshot], retention: Retention) -> int:
-    """How many more snapshots can be taken by hand, so that the bucket's schedule can always take its own."""
-    counts = Counter(snapshot.schedule for snapshot in snapshots)
-    lacking = sum(max(0, retention.of(period) - counts[period]) for period in Period)
-    reserved = lacking + limits.scheduled_snapshots_spare if retention.total else 0
-    return limits.snapshots_max - len(snapshots) - reserved
+def room(reader: Reader, bucket: BucketId, settings: ScheduleSettings, locked_at: int | None = None) -> int:
+    """How many more snapshots can be taken by hand, so that the bucket's schedule can always take its own.
+
+    `locked_at`: after deleting all those taken by hand that are not locked at this time.
+    """
+    snapshots, slots = of_bucket(reader, bucket), settings.slots
+    held = mass_changes.held(reader, bucket, snapshots)
+    counts = Counter(
+        each.schedule
+        for each in snapshots
+        if each not in held and (each.schedule or locked_at is None or each.locked_until > locked_at)
+    )
+    lacking = sum(max(0, slots.of(period) - counts[period]) for period in Period)
+    reserved = lacking + limits.scheduled_snapshots_spare if slots.total else 0
+    return limits.snapshots_max - counts.total() - reserved - (len(Period) if settings.alarm_percent else len(held))
+
+
+def refusal_of_deletion(reader: Reader, bucket: BucketId, among: Sequence[Snapshot], now: int) -> Rejected | None:
+    """SNAPSHOT_PROTECTED if one of these snapshots is locked or held."""
+    name, last = buckets.bucket_name(reader, bucket), max(among, key=attrgetter("locked_until"), default=None)
+    if last is not None and last.locked_until > now:
+        until = f"{_EPOCH + timedelta(milliseconds=min(last.locked_until, _LAST_MS)):%Y-%m-%d %H:%M:%S}"
+        return Rejected(Reason.SNAPSHOT_PROTECTED, f"the snapshot {last.name} of {name} is locked until {until} UTC")
+    for held in mass_changes.held(reader, bucket, of_bucket(reader, bucket)):
+        if held in among:
+            why = f"the snapshot {held.name} of {name} is held after a mass change"
+            return Rejected(Reason.SNAPSHOT_PROTECTED, why)
+    return None
+
+
+def refusal_of_bucket_deletion(reader: Reader, bucket: BucketId, now: int) -> Rejected | None:
+    """Why a bucket cannot be deleted with its snapshots. Ask before emptying it, which could itself raise an alarm."""
+    if in_use(reader, bucket):
+        return refusal_during_restore(reader, bucket)
+    snapshots, schedule = of_bucket(reader, bucket), SCHEDULE.of(reader, bucket)
+    refusal = refusal_of_deletion(reader, bucket, snapshots, now)
+    if refusal is None and snapshots and schedule is not None and schedule.protects:
+        name = buckets.bucket_name(reader, bucket)
+        return Rejected(Reason.SNAPSHOT_PROTECTED, f"the schedule of {name} has locks or an alarm: turn it off first")
+    return refusal
+
+
+def check_bucket_deletion(reader: Reader, bucket: BucketId, now: int) -> None:
+    """Raises Rejected (STILL_NEEDED, SNAPSHOT_PROTECTED)."""
+    if (refusal := refusal_of_bucket_deletion(reader, bucket, now)) is not None:
+        raise refusal
 
 
 def unschedule(tx: Transaction, bucket: BucketId, period: Period) -> None:
@@ -149,7 +204,7 @@ class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
         existing, schedule = of_bucket(tx, bucket.id), SCHEDULE.of(tx, bucket.id)
         if len(existing) >= limits.snapshots_max:
             return Rejected(Reason.TOO_MANY, f"{bucket.name} has {limits.snapshots_max} snapshots: delete one first")
-        if schedule is not None and not self.schedule and room(existing, schedule.retention) <= 0:
+        if schedule is not None and not self.schedule and room(tx, bucket.id, schedule.settings) <= 0:
             reserved = f"the schedule of {bucket.name} needs the rest of its {limits.snapshots_max} snapshots"
             return Rejected(Reason.TOO_MANY, f"{reserved}: delete one that was taken by hand, or lower the schedule")
         sweep = sweep_of(tx, bucket.id)
@@ -168,7 +223,8 @@ class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
 
 
 class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap"):
-    """Refused: NO_SUCH_SNAPSHOT, also if another snapshot has this name by now; STILL_NEEDED by a restore."""
+    """Refused: NO_SUCH_SNAPSHOT, also if another snapshot has this name by now; STILL_NEEDED by a restore;
+    SNAPSHOT_PROTECTED."""
 
     bucket: BucketId
     name: str
@@ -183,6 +239,8 @@ class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap")
             return Rejected(Reason.NO_SUCH_SNAPSHOT, self.name)
         if snapshot.id in in_use(tx, self.bucket):
             return refusal_during_restore(tx, self.bucket)
+        if (refusal := refusal_of_deletion(tx, self.bucket, [snapshot], at.now)) is not None:
+            return refusal
         delete(tx, self.bucket, [snapshot])
         return Applied(at.index)
 
@@ -197,8 +255,8 @@ class DeleteBucketWithSnapshots(msgspec.Struct, frozen=True, array_like=True, ta
         return faults.number(self.bucket) or faults.names(self.name)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
-        if in_use(tx, self.bucket):
-            return refusal_during_restore(tx, self.bucket)
+        if (refusal := refusal_of_bucket_deletion(tx, self.bucket, at.now)) is not None:
+            return refusal
         if snapshots := of_bucket(tx, self.bucket):
             delete(tx, self.bucket, snapshots)
         return DeleteBucket(self.bucket, self.name).apply(tx, at)
@@ -421,7 +479,7 @@ def check_snapshots(reader: Reader) -> Iterator[str]:
     newest: dict[BucketId, int] = {}
     for key, row in reader.scan(*keys.stretch(keys.SNAPSHOTS)):
         bucket = BucketId(keys.body_id(key))
-        newest[bucket] = max(newest.get(bucket, 0), _snapshot(row).id)
+        newest[bucket] = max(newest.get(bucket, 0), decode_snapshot(row).id)
     known = {bucket: ids[0] for bucket, _ in buckets.names(reader) if (ids := buckets.snapshot_ids(reader, bucket))[0]}
     if known != newest:
         yield f"the newest snapshots of buckets are {newest}, and their rows say {known}"

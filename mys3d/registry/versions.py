@@ -21,7 +21,7 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.changes import What
 from mys3d.model.names import NULL_VERSION, BucketId, ObjectKey, VersionId
 from mys3d.model.objects import History, Version, marker
-from mys3d.registry import bodies, buckets, counters, keys, outbox, references, snapshot_rows, trash
+from mys3d.registry import bodies, buckets, counters, keys, mass_changes, outbox, references, snapshot_rows, trash
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, VersionPut, VersionRemoved
 from mys3d.registry.transaction import Reader, Transaction
@@ -143,6 +143,8 @@ def create(
         hide(tx, bucket, key, before)
     references.change(tx, added=references.blobs_of(version.body))
     put_live(tx, at, bucket, key, version)
+    if before is not None and not extends:
+        mass_changes.count_loss(tx, at, bucket, before)
     if replaced is not None:
         cause = None if extends and replaced is before else Cause.OVERWRITTEN
         retire(tx, at, bucket, key, replaced, cause, bodies.Room(1))
@@ -209,6 +211,8 @@ def remove_visible(
     """Delete the current version, or add a delete marker if the bucket has ever kept versions. `by_rule`: no
     client wanted it, but the bucket's lifecycle. `is_renamed`: it has another key now, and needs no trash."""
     before = live(tx, bucket, key)
+    if before is not None:
+        mass_changes.count_loss(tx, at, bucket, before)
     if versioning is Versioning.NEVER:
         if before is None:
             return VersionRemoved(key, existed=False)
@@ -251,6 +255,7 @@ def remove_version(
     before = visible = live(tx, bucket, key)
     if visible is not None and visible.id == found.id:
         drop_live(tx, at, bucket, key)
+        mass_changes.count_loss(tx, at, bucket, visible)
         visible = None
     else:
         drop_hidden(tx, bucket, key, found)

@@ -180,6 +180,7 @@ _CODES: Final[Mapping[Reason, str]] = {
     Reason.BUCKET_OWNED_BY_YOU: "BucketAlreadyOwnedByYou",
     Reason.BUCKET_NOT_EMPTY: "BucketNotEmpty",
     Reason.HAS_SNAPSHOTS: "BucketNotEmpty",
+    Reason.SNAPSHOT_PROTECTED: "AccessDenied",
     Reason.NO_SUCH_SNAPSHOT: "NoSuchBucket",
     Reason.NO_SUCH_BUCKET: "NoSuchBucket",
     Reason.NO_SUCH_KEY: "NoSuchKey",
@@ -237,6 +238,7 @@ def error_of(reason: Reason, **fields: str) -> S3Error:
 
 _MESSAGES: Final[Mapping[Reason, Message]] = {
     Reason.LOCKED: Message("s3.locked"),
+    Reason.SNAPSHOT_PROTECTED: Message("s3.snapshot-protected"),
     Reason.BYTES_LOST: Message("s3.bytes-lost"),
     Reason.TOO_MANY_APPENDS: Message("s3.too-many-appends", most=limits.appends_max),
     Reason.EMPTY_APPEND: Message("s3.empty-append"),
