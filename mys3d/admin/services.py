@@ -22,6 +22,7 @@ from mys3d.admin.buckets import (  # noqa: F401 # their handlers register themse
     trash,
 )
 from mys3d.admin.calls import Endpoint, Request
+from mys3d.admin.calls.table import call_of
 from mys3d.admin.declared import apply  # noqa: F401 # their handlers register themselves
 from mys3d.admin.handlers import handler_of
 from mys3d.admin.integrity import damage, reclaim, xray  # noqa: F401 # their handlers register themselves
@@ -89,6 +90,8 @@ class Services:
 
         Raises Rejected, Unavailable, OutcomeUnknown; for a visitor S3Error AccessDenied.
         """
+        if caller is not None and (call := call_of(request)).changes_machines and call.changes(request):
+            await snapshots.check_none_protected(self.ports, call.name)
         function, names = handler_of(request)
         own = {REQUEST: request, CALLER: caller}
         given = {name: own[name] if name in own else getattr(self, name) for name in names}

@@ -93,6 +93,8 @@ class Kind(enum.StrEnum):
     CERTIFICATE_UNUSABLE = "certificate-unusable"
     ACCESS_KEY_EXPIRES = "access-key-expires"
     DISK_FILLING = "disk-filling"
+    MASS_CHANGE = "mass-change"
+    SCHEDULE_WEAKENED = "schedule-weakened"
     WINDOW_TOO_SHORT = "window-too-short"
     WINDOW_MISSED = "window-missed"
     TIME_ZONE_UNKNOWN = "time-zone-unknown"

@@ -16,8 +16,9 @@ from mys3d.admin.exchange import AdminExchange
 from mys3d.admin.fields import refusal
 from mys3d.api.pipeline import serve
 from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.messages.wire import RECORDS, RECORDS_HEADER, as_record, as_sentence
-from mys3d.model.admin_calls import API_PATH
+from mys3d.model.admin_calls import API_PATH, is_loopback
 from mys3d.ports import ADMIN, Event, NoAudit
 from mys3d.web.admin_keys import CALLER, KeyCaller
 from mys3d.web.s3_front import Scope
@@ -48,9 +49,20 @@ def admin_routes(answer: Answer, calls: Mapping[str, Call] = CALLS, note: Note =
         if caller is not None:
             return await _run(partial(caller.exchange, call, given))
         event = Event("", ADMIN, request.remote_addr or "", name)
-        return await _run(partial(AdminExchange, call, given, event, answer, note))
+        is_refused = call.is_local and not is_from_this_machine(cast(Scope, request.scope))
+        return await _run(partial(AdminExchange, call, given, event, _refuse_remote if is_refused else answer, note))
 
     return routes
+
+
+def is_from_this_machine(scope: Scope) -> bool:
+    """A connection to an address of its own machine comes from that address, or from loopback."""
+    client, server = scope["client"], scope["server"]
+    return client is not None and (is_loopback(client[0]) or (server is not None and client[0] == server[0]))
+
+
+async def _refuse_remote(_: Request[object]) -> object:
+    raise S3Error("AccessDenied", Message("requests.only-from-this-machine"))
 
 
 async def _run(exchange: Callable[[], AdminExchange[object]]) -> Response:

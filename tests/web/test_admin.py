@@ -14,6 +14,7 @@ from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.admin_calls import AdminCall, digest_of
 from mys3d.model.names import Instant
 from mys3d.ports import Event
+from mys3d.web.admin import is_from_this_machine
 from mys3d.web.admin_guard import Guard
 
 API = "/_mys3d/api/v1"
@@ -183,3 +184,11 @@ async def test_a_renewed_cluster_key_counts_from_the_next_call_on(open_house: An
     assert (await say(house, signed("GET", f"{API}/status")))[0] == 401
     assert (await ask(house, "GET", "status", f"Bearer {token}"))[0] == 401
     assert (await say(house, signed("GET", f"{API}/status", key=keys[-1])))[0] == 200
+
+
+@pytest.mark.parametrize(
+    ("client", "expected"),
+    [(("127.0.0.1", 1), True), (("192.0.2.1", 1), True), (("192.0.2.2", 1), False), (None, False)],
+)
+def test_a_caller_on_this_machine_has_its_address_or_loopback(client: Any, expected: bool) -> None:
+    assert is_from_this_machine({"client": client, "server": ("192.0.2.1", 9001)}) is expected

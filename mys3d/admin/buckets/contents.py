@@ -173,8 +173,8 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     state = decode_cursor(request.confirm, Progress, bucket, request.prefix)
     whole = needs.to_delete_bucket(bucket) if request.with_bucket else ()
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
-    if request.with_bucket and snapshots.in_use(ports.registry.view(), bucket.id):
-        raise snapshots.refusal_during_restore(ports.registry.view(), bucket.id)
+    if request.with_bucket:
+        snapshots.check_bucket_deletion(ports.registry.view(), bucket.id, ports.clock.now())
 
     async def delete(page: contents.Page) -> Result:
         await authors.check(ports, caller, needs.to_remove(ports.registry.view, bucket, page))

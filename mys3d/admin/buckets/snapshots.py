@@ -1,4 +1,4 @@
-"""Take, list, schedule and delete the snapshots of buckets.
+"""Take, list, lock, schedule and delete the snapshots of buckets.
 
 Invariant: a call that is repeated after a lost response neither takes nor deletes a second snapshot.
 """
@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.buckets.contents import bucket_of
-from mys3d.admin.calls.snapshots import BucketSnapshots, SnapshotInfo, SnapshotPage
+from mys3d.admin.calls.snapshots import BucketSnapshots, MassChange, PendingChange, SnapshotInfo, SnapshotPage
 from mys3d.admin.handlers import handles
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
@@ -19,19 +19,34 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
+from mys3d.model.names import OperationId
 from mys3d.model.snapshot_schedules import SnapshotSchedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
 from mys3d.model.usage import Held
 from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports
-from mys3d.registry import counters, queries, snapshots
-from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SetSnapshotSchedule
+from mys3d.registry import counters, mass_changes, queries, snapshot_locks, snapshots
+from mys3d.registry.commands import (
+    CancelOperation,
+    CreateLockedSnapshot,
+    CreateSnapshot,
+    DeleteSnapshot,
+    LockSnapshot,
+    ReleaseSnapshots,
+    SetProtectedSchedule,
+    SetSnapshotSchedule,
+)
+from mys3d.registry.entries import OPERATION_BYTES
+from mys3d.registry.snapshot_schedules import pending_of
 from mys3d.registry.transaction import Reader
 
 
 @handles(calls.CreateSnapshot)
-async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> SnapshotInfo:
-    """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, NAME_TAKEN, TOO_MANY), Unavailable, OutcomeUnknown."""
+async def create_snapshot(ports: Ports, request: calls.CreateSnapshot, caller: Author | None = None) -> SnapshotInfo:
+    """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, NAME_TAKEN, TOO_MANY), S3Error AccessDenied, Unavailable,
+    OutcomeUnknown."""
+    if request.lock_seconds:
+        await authors.check(ports, caller, [_need(calls.LockSnapshot, request.bucket)])
     if fault := fault_of_name(request.name) or fault_of_manual_name(request.name):
         raise Rejected(Reason.INVALID_COMMAND, fault)
     await ports.registry.barrier()
@@ -39,8 +54,48 @@ async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> Snapsh
     if (existing := snapshots.find(ports.registry.view(), bucket.id, request.name)) is not None:
         age = max(0, ports.clock.now() - existing.created_at) / 1000
         raise Rejected(Reason.NAME_TAKEN, Message("snapshots.exists", bucket=bucket.name, name=request.name, age=age))
-    await ports.registry.propose(CreateSnapshot(bucket.id, request.name))
-    return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name))
+    locked = CreateLockedSnapshot(bucket.id, request.name, request.lock_seconds)
+    await ports.registry.propose(locked if request.lock_seconds else CreateSnapshot(bucket.id, request.name))
+    return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name), ports.clock.now())
+
+
+@handles(calls.LockSnapshot)
+async def lock_snapshot(ports: Ports, request: calls.LockSnapshot) -> SnapshotInfo:
+    """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT, TOO_MANY), Unavailable, OutcomeUnknown."""
+    bucket, snapshot = await _chosen(ports, request)
+    await ports.registry.propose(LockSnapshot(bucket.id, snapshot.name, snapshot.id, request.seconds))
+    view = ports.registry.view()
+    snapshot = snapshot_of(view, bucket, request.name)
+    held = mass_changes.held(view, bucket.id, snapshots.of_bucket(view, bucket.id))
+    return _info(bucket, snapshot, ports.clock.now(), is_held=snapshot in held)
+
+
+@handles(calls.ReleaseSnapshots)
+async def release_snapshots(
+    ports: Ports, request: calls.ReleaseSnapshots, caller: Author | None = None
+) -> BucketSnapshots:
+    """Raises Rejected (NO_SUCH_BUCKET, SOURCE_CHANGED), S3Error AccessDenied, Unavailable, OutcomeUnknown."""
+    if caller is not None:
+        raise S3Error("AccessDenied", Message("snapshots.release-needs-machine"))
+    await ports.registry.barrier()
+    bucket = bucket_of(ports.registry.view(), request.bucket)
+    if (alarm := mass_changes.alarm_of(ports.registry.view(), bucket.id)) is not None:
+        await ports.registry.propose(ReleaseSnapshots(bucket.id, request.alarm or alarm.id))
+    return await ports.registry.scan(partial(_of_bucket, bucket=bucket, now=ports.clock.now()))
+
+
+async def check_none_protected(ports: Ports, call: str) -> None:
+    """A node or disk that a stolen key adds or removes would get around every lock.
+
+    Raises Rejected SNAPSHOT_PROTECTED, Unavailable, OutcomeUnknown.
+    """
+    await ports.registry.barrier()
+    if not await ports.registry.scan(snapshot_locks.has_protected):
+        return
+    # This node's clock may be wrong, and that of the registry advances only with a command. This one does nothing else.
+    await ports.registry.propose(CancelOperation(OperationId(ports.entropy.token(OPERATION_BYTES))))
+    if await ports.registry.scan(snapshot_locks.has_protected):
+        raise Rejected(Reason.SNAPSHOT_PROTECTED, Message("snapshots.needs-machine", call=call))
 
 
 @handles(calls.ListSnapshots)
@@ -49,10 +104,10 @@ async def list_snapshots(ports: Ports, request: calls.ListSnapshots, caller: Aut
 
     def read_page(reader: Reader) -> SnapshotPage:
         if request.bucket:
-            return SnapshotPage([_of_bucket(reader, bucket_of(reader, request.bucket))])
+            return SnapshotPage([_of_bucket(reader, bucket_of(reader, request.bucket), now)])
         buckets, listed, count = queries.buckets(reader, request.after, limits.buckets_listed_max), [], 0
         for bucket in buckets:
-            if (own := _of_bucket(reader, bucket)).snapshots or own.schedule.total:
+            if (own := _of_bucket(reader, bucket, now)).snapshots or own.schedule.total or own.alarm:
                 listed.append(own)
                 count += len(own.snapshots)
             if count >= limits.snapshots_listed_max:
@@ -60,36 +115,46 @@ async def list_snapshots(ports: Ports, request: calls.ListSnapshots, caller: Aut
         return SnapshotPage(listed, buckets[-1].name if len(buckets) == limits.buckets_listed_max else "")
 
     await ports.registry.barrier()
+    now = ports.clock.now()
     page = await ports.registry.scan(read_page)
     return SnapshotPage([own for own in page.buckets if await _may_list(ports, caller, own.bucket)], page.after)
 
 
 async def _may_list(ports: Ports, caller: Author | None, bucket: str) -> bool:
-    action = calls.right_to(calls.ListSnapshots)
     try:
-        await authors.check(ports, caller, [Need(action, admin_resource(action, bucket))])
+        await authors.check(ports, caller, [_need(calls.ListSnapshots, bucket)])
     except S3Error:
         return False
     return True
 
 
+def _need(call: type[calls.Request[object]], bucket: str) -> Need:
+    action = calls.right_to(call)
+    return Need(action, admin_resource(action, bucket))
+
+
 @handles(calls.DeleteSnapshot)
 async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> SnapshotInfo:
-    """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT), Unavailable, OutcomeUnknown."""
+    """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT, SNAPSHOT_PROTECTED), Unavailable, OutcomeUnknown."""
+    bucket, snapshot = await _chosen(ports, request)
+    await ports.registry.propose(DeleteSnapshot(bucket.id, snapshot.name, snapshot.id))
+    return _info(bucket, snapshot, ports.clock.now())
+
+
+async def _chosen(ports: Ports, request: calls.DeleteSnapshot | calls.LockSnapshot) -> tuple[Bucket, Snapshot]:
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
     snapshot = snapshot_of(ports.registry.view(), bucket, request.name)
     if request.id not in (0, snapshot.id):
         raise Rejected(Reason.NO_SUCH_SNAPSHOT, Message("snapshots.replaced", name=request.name, id=request.id))
-    await ports.registry.propose(DeleteSnapshot(bucket.id, snapshot.name, snapshot.id))
-    return _info(bucket, snapshot)
+    return bucket, snapshot
 
 
 @handles(calls.ScheduleSnapshots)
 async def schedule_snapshots(
     ports: Ports, request: calls.ScheduleSnapshots, caller: Author | None = None
 ) -> BucketSnapshots:
-    """To lower a count or turn it off, a visitor also needs the permission to delete snapshots.
+    """To weaken it, a visitor also needs the permission to delete snapshots, and to set locks that to lock them.
 
     Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, TOO_MANY), S3Error AccessDenied, Unavailable, OutcomeUnknown.
     """
@@ -98,14 +163,23 @@ async def schedule_snapshots(
     counts = (request.hourly, request.daily, request.weekly)
     zone = _new_zone(ports.registry.view(), bucket, request)
     command = SetSnapshotSchedule(bucket.id, *counts, may_lower=caller is None, time_zone=zone)
+    locks = (request.hourly_lock_seconds, request.daily_lock_seconds, request.weekly_lock_seconds)
+    if any(locks) or request.alarm_percent or request.cancel_pending:
+        await authors.check(ports, caller, [_need(calls.LockSnapshot, bucket.name)])
+
+    def protected(plain: SetSnapshotSchedule) -> SetSnapshotSchedule | SetProtectedSchedule:
+        """Older members can apply the plain one."""
+        whole = SetProtectedSchedule(plain, locks, request.alarm_percent, request.cancel_pending)
+        return plain if whole == SetProtectedSchedule(plain) else whole
+
     try:
-        await ports.registry.propose(command)
+        await ports.registry.propose(protected(command))
     except Rejected as refusal:
         if refusal.reason is not Reason.HAS_SNAPSHOTS:
             raise
         await authors.check(ports, caller, [needs.to_delete_snapshots(bucket)])
-        await ports.registry.propose(replace(command, may_lower=True))
-    return await ports.registry.scan(partial(_of_bucket, bucket=bucket))
+        await ports.registry.propose(protected(replace(command, may_lower=True)))
+    return await ports.registry.scan(partial(_of_bucket, bucket=bucket, now=ports.clock.now()))
 
 
 def _new_zone(reader: Reader, bucket: Bucket, request: calls.ScheduleSnapshots) -> str | None:
@@ -128,15 +202,30 @@ def snapshot_of(reader: Reader, bucket: Bucket, name: str) -> Snapshot:
     return snapshot
 
 
-def _of_bucket(reader: Reader, bucket: Bucket) -> BucketSnapshots:
-    held = counters.held(reader, bucket.id) or Held()
-    own = [_info(bucket, snapshot) for snapshot in snapshots.of_bucket(reader, bucket.id)]
-    schedule = snapshots.SCHEDULE.of(reader, bucket.id) or SnapshotSchedule()
+def _of_bucket(reader: Reader, bucket: Bucket, now: int) -> BucketSnapshots:
+    counted, own = counters.held(reader, bucket.id) or Held(), snapshots.of_bucket(reader, bucket.id)
+    schedule, held = (
+        snapshots.SCHEDULE.of(reader, bucket.id) or SnapshotSchedule(),
+        mass_changes.held(reader, bucket.id, own),
+    )
+    baselines, alarm = mass_changes.baselines_of(reader, bucket.id), mass_changes.alarm_of(reader, bucket.id)
+    pending = pending_of(reader, bucket.id)
     return BucketSnapshots(
-        bucket.name, own, held.snapshot_count, held.snapshot_bytes, schedule.retention, schedule.time_zone
+        bucket.name,
+        [_info(bucket, snapshot, now, is_held=snapshot in held) for snapshot in own],
+        counted.snapshot_count,
+        counted.snapshot_bytes,
+        schedule.retention,
+        schedule.time_zone,
+        schedule.locks,
+        schedule.alarm_percent,
+        changed_percent=0 if baselines is None else max((each.lost_percent for each in baselines.periods), default=0),
+        alarm=None if alarm is None else MassChange(alarm.id, alarm.raised_at, alarm.percent),
+        pending=None if pending is None else PendingChange(pending.settings, pending.due_at),
     )
 
 
-def _info(bucket: Bucket, snapshot: Snapshot) -> SnapshotInfo:
+def _info(bucket: Bucket, snapshot: Snapshot, now: int, *, is_held: bool = False) -> SnapshotInfo:
     details = (snapshot.objects_count, snapshot.bytes_count, snapshot.schedule, bucket_name_of(bucket, snapshot))
-    return SnapshotInfo(bucket.name, snapshot.name, snapshot.id, snapshot.created_at, *details)
+    locked_until = snapshot.locked_until if snapshot.locked_until > now else 0
+    return SnapshotInfo(bucket.name, snapshot.name, snapshot.id, snapshot.created_at, *details, locked_until, is_held)

@@ -16,7 +16,7 @@ class NewJoinToken(msgspec.Struct, frozen=True):
     notes: tuple[Message, ...] = ()  # what to know before a machine joins with it
 
 
-@call("token", Right.SECRETS)
+@call("token", Right.SECRETS, changes_machines=True)
 class NewToken(Request[NewJoinToken], frozen=True):
     """Make a join token, which admits one node within an hour."""
 

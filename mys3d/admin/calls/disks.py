@@ -100,7 +100,7 @@ class ShowProtection(Request[Protection], frozen=True):
     """Show how many failures are to be survived, how many are survived now, and what is still being copied."""
 
 
-@call("survive", Right.CHANGE, reads=lambda request: request.dry_run)
+@call("survive", Right.CHANGE, reads=lambda request: request.dry_run, changes_machines=True)
 class Survive(Request[StoragePlan], frozen=True):
     """Set how many simultaneous failures lose no data, and whether erasure coding is used for that."""
 
@@ -134,7 +134,7 @@ class ListDisks(Request[DiskList], frozen=True):
     """List the disks of all nodes, each with its state and the next step."""
 
 
-@call("disk-add", Right.ACCESS)
+@call("disk-add", Right.ACCESS, changes_machines=True)
 class AddDisks(Request[StoragePlan], frozen=True):
     """Give the node that is called more disks."""
 
@@ -146,7 +146,7 @@ class AddDisks(Request[StoragePlan], frozen=True):
     dry_run: DryRun = True
 
 
-@call("disk-replace", Right.ACCESS)
+@call("disk-replace", Right.ACCESS, changes_machines=True)
 class ReplaceDisk(Request[StoragePlan], frozen=True):
     """Replace a disk with another one."""
 
@@ -157,7 +157,7 @@ class ReplaceDisk(Request[StoragePlan], frozen=True):
     accept_data_loss: AcceptLoss = False
 
 
-@call("disk-remove", Right.ACCESS)
+@call("disk-remove", Right.ACCESS, changes_machines=True)
 class RemoveDisk(Request[StoragePlan], frozen=True):
     """Move everything off a disk, and stop using it."""
 

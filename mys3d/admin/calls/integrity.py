@@ -54,7 +54,7 @@ class Examine(Request[Diagnosis], frozen=True):
     """Check the registry of this node, compare it with the others, and list objects without a good copy."""
 
 
-@call("lost", Right.CHANGE, reads=lambda request: not request.give_up)
+@call("lost", Right.CHANGE, reads=lambda request: not request.give_up, changes_machines=True)
 class Lost(Request[LostReport], frozen=True):
     """List the objects without a good copy, or give them up."""
 

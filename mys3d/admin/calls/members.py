@@ -69,7 +69,7 @@ class RemovedMember(msgspec.Struct, frozen=True):
     keys: Message = Message("members.keys-not-rotated")  # those of the cluster; 0.1 never rotates them
 
 
-@call("remove", Right.CHANGE)
+@call("remove", Right.CHANGE, changes_machines=True)
 class Remove(Request[RemovedMember], frozen=True):
     """Remove a node that will not come back, and give the cluster other keys."""
 

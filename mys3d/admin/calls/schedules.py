@@ -77,7 +77,7 @@ class BackupRecorded(msgspec.Struct, frozen=True):
     is_recorded: bool  # False: some member runs software that could not apply it
 
 
-@call("backup-schedule-set", Right.SECRETS, secrets=hidden("secret_key"))
+@call("backup-schedule-set", Right.SECRETS, secrets=hidden("secret_key"), changes_machines=True)
 class SetBackupSchedule(Request[ScheduleChanged], frozen=True):
     """Test a destination, and back up all data and secrets to it regularly. Replaces the schedule of this name."""
 

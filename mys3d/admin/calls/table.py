@@ -44,6 +44,8 @@ class Call:
     needs_majority: bool = True  # as in `Declaration`
     revokes: Callable[[Any], bool] | None = None  # True for requests that only take access away
     needs_permission: bool = True  # False: any user may call it, and its handler decides by their S3 permissions
+    changes_machines: bool = False  # it can put the data, or the cluster key, where its caller controls it
+    is_local: bool = False  # the cluster key can make it only from the node's own machine
 
     def changes(self, request: Request[object]) -> bool:
         return self.right is not Right.READ and not (self.reads is not None and self.reads(request))
@@ -86,13 +88,26 @@ def call(
     needs_majority: bool = True,
     revokes: Callable[[Any], bool] | None = None,
     needs_permission: bool = True,
+    changes_machines: bool = False,
+    is_local: bool = False,
 ) -> Callable[[Record], Record]:
     """Put the decorated record into the table."""
 
     def enter(record: Record) -> Record:
         assert name not in CALLS, f"{name} is in the table twice"
         made = Call(
-            name, record, right, reads, method, has_bytes, secrets or {}, needs_majority, revokes, needs_permission
+            name,
+            record,
+            right,
+            reads,
+            method,
+            has_bytes,
+            secrets or {},
+            needs_majority,
+            revokes,
+            needs_permission,
+            changes_machines,
+            is_local,
         )
         check_secrets(made.secrets, record.__struct_fields__)
         CALLS[name] = BY_RECORD[record] = made

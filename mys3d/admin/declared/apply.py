@@ -37,7 +37,13 @@ from mys3d.policy.ready_made import ACTIONS
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.accounts import AccountDocument
-from mys3d.registry.commands import CreateBucket, SetCompression, SetSnapshotSchedule, SetVersioning
+from mys3d.registry.commands import (
+    CreateBucket,
+    SetCompression,
+    SetProtectedSchedule,
+    SetSnapshotSchedule,
+    SetVersioning,
+)
 from mys3d.registry.documents import POLICY, BucketPolicy, put_bucket_policy
 from mys3d.registry.rights import of_group
 from mys3d.registry.snapshots import SCHEDULE
@@ -303,8 +309,11 @@ async def _configure(ports: Ports, wanted: Bucket) -> None:
         await ports.registry.propose(put_bucket_policy(view, bucket.id, text) if wanted.policy else ready_made)
     if wanted.compression and not bucket.compresses:
         await ports.registry.propose(SetCompression(bucket.id, is_on=True))
-    if wanted.snapshots is not None and wanted.snapshots.total and SCHEDULE.of(view, bucket.id) is None:
-        await ports.registry.propose(SetSnapshotSchedule(bucket.id, *msgspec.structs.astuple(wanted.snapshots)))
+    if wanted.snapshots is not None and wanted.snapshots.retention.total and SCHEDULE.of(view, bucket.id) is None:
+        locks, alarm = wanted.snapshots.locks, wanted.snapshots.alarm_percent
+        counts = SetSnapshotSchedule(bucket.id, *msgspec.structs.astuple(wanted.snapshots.retention))
+        protected = SetProtectedSchedule(counts, (locks.hourly, locks.daily, locks.weekly), alarm)
+        await ports.registry.propose(protected if locks.longest or alarm else counts)
 
 
 async def _attach(ports: Ports, thing: Group | User, policies: Sequence[tuple[str, tuple[str, ...]]]) -> None:

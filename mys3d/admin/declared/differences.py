@@ -114,7 +114,7 @@ def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
     if thing.tags is not None:
         yield "tags", _tags(bucket.configuration.tags), _tags(thing.tags)
     if thing.snapshots is not None:
-        yield "snapshots", str((SCHEDULE.of(reader, bucket.id) or SnapshotSchedule()).retention), str(thing.snapshots)
+        yield "snapshots", str((SCHEDULE.of(reader, bucket.id) or SnapshotSchedule()).settings), str(thing.snapshots)
 
 
 def _word(value: bool) -> str:

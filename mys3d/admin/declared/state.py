@@ -17,9 +17,10 @@ from mys3d.admin.access.users import check_key, check_user
 from mys3d.admin.calls import DeclaredFault
 from mys3d.errors import Rejected, S3Error, message_of
 from mys3d.messages import Message
+from mys3d.messages.units import parse_span
 from mys3d.model.access import ReadyMade
 from mys3d.model.names import BucketName, parse_bucket_name
-from mys3d.model.snapshot_schedules import Period, Retention
+from mys3d.model.snapshot_schedules import Locks, Period, Retention, ScheduleSettings
 from mys3d.policy.language import VERSIONS, PolicyFault
 from mys3d.policy.minio import check_for_bucket, parse_policy
 from mys3d.policy.ready_made import ACTIONS
@@ -37,7 +38,7 @@ class Bucket:
     versioning: bool | None = None
     compression: bool | None = None
     tags: tuple[tuple[str, str], ...] | None = None  # by key
-    snapshots: Retention | None = None
+    snapshots: ScheduleSettings | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,6 +263,22 @@ def _retention(value: Any) -> Retention:
     return retention
 
 
+def _schedule(value: Any) -> ScheduleSettings:
+    _expect(isinstance(value, dict), Message("declared.retention"))
+    retention = _retention({name: each for name, each in value.items() if name not in ("lock", "alarm")})
+    given = value.get("lock", {})
+    periods = [period for period in Period if retention.of(period)]
+    is_right = isinstance(given, dict) and all(name in periods and isinstance(given[name], str) for name in given)
+    _expect(is_right, Message("declared.snapshot-locks"))
+    locks = Locks(**{name: parse_span(text) for name, text in given.items()})
+    alarm = value.get("alarm", limits.mass_change_percent if locks.longest else 0)
+    _expect(type(alarm) is int and 0 <= alarm <= (100 if periods else 0), Message("declared.snapshot-alarm"))
+    settings = ScheduleSettings(retention, locks, alarm)
+    if fault := settings.fault():
+        raise ValueError(fault)
+    return settings
+
+
 def _bucket_name(value: str) -> str:
     return parse_bucket_name(value)
 
@@ -288,7 +305,7 @@ def _only(value: Any) -> ReadyMade:
 
 _OF_BUCKETS: Final[Mapping[str, Read]] = {
     "public": _public, "policy": _table, "versioning": _bool, "compression": _bool, "tags": _tags,
-    "snapshots": _retention,
+    "snapshots": _schedule,
 }  # fmt: skip
 _OF_GROUPS: Final[Mapping[str, Read]] = {"policies": _texts}
 _OF_USERS: Final[dict[str, Read]] = {"email": _text, "policies": _texts, "groups": _texts, "keys": _table}

@@ -14,6 +14,7 @@ from mys3d import limits
 from mys3d.admin.transfer.backup_status import backup_warnings
 from mys3d.duties.buckets.restores import restore_warnings
 from mys3d.duties.monitoring.registry_warnings import FINDERS, of_backlogs, of_dropped_events, of_events
+from mys3d.duties.monitoring.snapshot_warnings import of_mass_changes, of_pending_schedules
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import Ports
 
@@ -34,6 +35,8 @@ def cluster_warnings(ports: Ports) -> list[Problem]:
     found = _first(Kind.EVENTS_FAIL, of_events(view))
     found += _first(Kind.EVENTS_BACKLOG, of_backlogs(view)) + _first(Kind.EVENTS_DROPPED, of_dropped_events(view))
     found += _first(Kind.RESTORE_BLOCKED, restore_warnings(view))
+    found += _first(Kind.MASS_CHANGE, of_mass_changes(view))
+    found += _first(Kind.SCHEDULE_WEAKENED, of_pending_schedules(view))
     for kind, finder in FINDERS.items():
         found += _first(kind, (problem for each in ports.watched.get(kind, ()) for problem in finder(view, each, now)))
     return [*found, *backup_warnings(view, now)]

@@ -17,7 +17,14 @@ from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.snapshot_schedules import HOUR_MS, SnapshotSchedule
 from mys3d.ports import Ports
 from mys3d.registry import buckets
-from mys3d.registry.commands import SetSnapshotSchedule, TakeScheduledSnapshot, UndoBucket
+from mys3d.registry.commands import (
+    ApplyPendingSchedule,
+    SetProtectedSchedule,
+    SetSnapshotSchedule,
+    TakeScheduledSnapshot,
+    UndoBucket,
+)
+from mys3d.registry.snapshot_schedules import pending_of
 from mys3d.registry.snapshots import SCHEDULE
 from mys3d.registry.transaction import Reader
 
@@ -30,7 +37,8 @@ SCHEDULE_FAILS: Final = Template(
     "job_problems.snapshot-schedule-fails-remedy",
 )
 _QUARTER_MS: Final = HOUR_MS // 4  # the offsets of all zones are multiples of it
-_CHANGES: Final = (SetSnapshotSchedule, UndoBucket)  # after which a bucket may have a new schedule
+# The commands after which a bucket may have another schedule.
+_CHANGES: Final = (ApplyPendingSchedule, SetProtectedSchedule, SetSnapshotSchedule, UndoBucket)
 
 
 class SnapshotSchedules:
@@ -65,6 +73,9 @@ class SnapshotSchedules:
     async def _take(self, bucket: BucketId, schedule: SnapshotSchedule) -> bool:
         """False: a snapshot is still due."""
         registry, now = self._ports.registry, self._ports.clock.now()
+        if (pending := pending_of(registry.view(), bucket)) is not None and pending.due_at <= now:
+            await registry.propose(ApplyPendingSchedule(bucket))
+            return False
         offset = offset_ms(now, schedule.time_zone)
         for period in schedule.due(now, offset):
             await registry.propose(TakeScheduledSnapshot(bucket, period, now, schedule.taken.get(period), offset))

@@ -14,7 +14,13 @@ from mys3d.model.names import BucketId
 from mys3d.model.problems import Kind, Severity, Template
 from mys3d.ports import Ports
 from mys3d.registry import queries, schedules
-from mys3d.registry.commands import ChangeSettings, PutSchedule, SetSnapshotSchedule
+from mys3d.registry.commands import (
+    ApplyPendingSchedule,
+    ChangeSettings,
+    PutSchedule,
+    SetProtectedSchedule,
+    SetSnapshotSchedule,
+)
 
 UNKNOWN_ZONE: Final = Template(
     "time-zone-unknown",
@@ -24,7 +30,7 @@ UNKNOWN_ZONE: Final = Template(
     "storage_problems.time-zone-unknown-risk",
     "storage_problems.time-zone-unknown-remedy",
 )
-_CHANGES: Final = (ChangeSettings, PutSchedule, SetSnapshotSchedule)
+_CHANGES: Final = (ApplyPendingSchedule, ChangeSettings, PutSchedule, SetProtectedSchedule, SetSnapshotSchedule)
 
 
 class TimeZones:

@@ -85,6 +85,7 @@ async def delete_bucket(call: Call, request: DeleteBucket) -> Response:
     view = call.services.ports.registry.view()
     if snapshots.in_use(view, bucket.id):
         raise S3Error("OperationAborted", Message("s3.being-restored"))
+    snapshots.check_bucket_deletion(view, bucket.id, call.services.ports.clock.now())
     await _Deletion(call, bucket, "").run([Place(bucket.id, "", queries.applied(view)[0])])
     return await delete_empty(call, bucket)
 

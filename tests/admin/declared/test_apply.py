@@ -301,3 +301,16 @@ async def test_a_declared_schedule_of_snapshots_is_set_once_and_compared_later(n
     assert to_plain((await apply(node, document({"daily": 1}))).differences) == [
         {"thing": "new", "field": "snapshots", "here": "24 hourly, 4 weekly", "declared": "1 daily"}
     ]
+
+
+async def test_a_declared_schedule_has_locks_and_an_alarm(node: Node) -> None:
+    def document(**more: object) -> Any:
+        return {"buckets": {"new": {"snapshots": {"daily": 7, **more}}}}
+
+    for lock in ("7d", {"hourly": "1h"}, {"daily": 7}, {"daily": "300d"}, {"daily": "soon"}):
+        assert (await apply(node, document(lock=lock))).faults[0].path == ("buckets", "new", "snapshots")
+    assert (await apply(node, document(alarm=101))).faults
+    await apply(node, document(lock={"daily": "14d"}))
+    assert not (await apply(node, document(lock={"daily": "336h"}, alarm=65))).differences
+    (difference,) = to_plain((await apply(node, document())).differences)
+    assert difference["here"] == "7 daily locked for 14d, with an alarm at 65 %"
