@@ -19,12 +19,14 @@ class _Outcome(NamedTuple):
 OUTCOMES: Final[dict[str, _Outcome]] = {
     Reason.DESTINATION_UNFIT: _Outcome(Exit.REFUSED),
     Reason.DISKS_UNFIT: _Outcome(Exit.REFUSED),
+    Reason.SNAPSHOT_PROTECTED: _Outcome(Exit.REFUSED),
     Reason.NOT_IN_TRASH: _Outcome(Exit.NOT_FOUND, "mys3d trash list [BUCKET]"),
     Reason.NO_SUCH_RESTORE: _Outcome(Exit.NOT_FOUND),
     "reason.no-such-restore-unnamed": _Outcome(),  # it has ended during the call
     "registry.no-undo-snapshot": _Outcome(Exit.REFUSED),
     "registry.schedule-exceeds-snapshots": _Outcome(Exit.REFUSED),
     "registry.snapshot-exists": _Outcome(Exit.REFUSED),
+    "registry.snapshot-slots-locked": _Outcome(Exit.REFUSED),
     "registry.snapshots-being-removed": _Outcome(Exit.REFUSED),
     "registry.snapshots-reserved": _Outcome(Exit.REFUSED),
     "registry.too-many-snapshots": _Outcome(Exit.REFUSED),

@@ -164,7 +164,7 @@ _RECORDS = {
 }
 
 
-def _value_of(kind: inspect.Type) -> object:
+def value_of(kind: inspect.Type) -> object:
     match kind:
         case inspect.IntType(ge=least):
             return least or 0
@@ -178,7 +178,7 @@ def _value_of(kind: inspect.Type) -> object:
 
 
 def _admin_case(call: calls.Call) -> Case:
-    given = {field.name: _value_of(kind_of(field)) for field in fields_of(call.record) if field.required}
+    given = {field.name: value_of(kind_of(field)) for field in fields_of(call.record) if field.required}
     record = _RECORDS.get(call.record) or call.record(**given)
 
     async def send(node: Node, who: Client) -> int:

@@ -45,3 +45,29 @@ async def test_a_name_that_is_wrong_reserved_or_taken_is_refused_at_its_field(ro
     for name, words in (("My day", "lower-case"), ("daily-2026-01-01", "reserved"), ("monday", "already in use")):
         refused = await root.post("create-snapshot", name="pictures", snapshot=name)
         assert (refused.field, words in refused.text) == ("snapshot", True)
+
+
+async def test_locks_are_confirmed_and_a_weakening_is_shown_until_it_is_cancelled(root: Any, visitor: Any) -> None:
+    form = {"name": "pictures", "daily": "3", "lock_daily": "2 d", "alarm": ""}
+    assert "no one can delete" in (await root.post("schedule-snapshots", **form)).text
+    await root.post("schedule-snapshots", **form, confirmed="yes")
+    await root.post("schedule-snapshots", **form | {"lock_daily": ""})
+    assert "The schedule was weakened" in (await root.get("snapshots?name=pictures")).text
+    await root.post("cancel-schedule-change", name="pictures")
+    assert (await root.post("create-snapshot", name="pictures", snapshot="s", lock="400 d")).field == "lock"
+    assert (await root.post("create-snapshot", name="pictures", snapshot="s", lock="1 d")).is_question
+    await root.post("create-snapshot", name="pictures", snapshot="s", lock="")
+    await root.post("lock-snapshot", name="pictures", snapshot="s", lock="1 d", confirmed="yes")
+    page = (await root.get("snapshots?name=pictures")).text
+    assert ("Locked until" in page, "alarm at 65 %" in page, "weakened" in page) == (True, True, False)
+
+
+async def test_every_way_to_lock_needs_the_permission(visitor: Any) -> None:
+    limited = denied(visitor, "mys3d:LockSnapshot")
+    for request in (
+        calls.CreateSnapshot("pictures", "s", 60),
+        calls.ScheduleSnapshots("pictures", daily=1, daily_lock_seconds=60),
+        calls.ScheduleSnapshots("pictures", daily=1, alarm_percent=1),
+    ):
+        with pytest.raises(S3Error, match="mys3d:LockSnapshot"):
+            await limited.ask(request)

@@ -92,7 +92,7 @@ def test_a_row_that_has_grown_is_written_as_the_first_release_did_while_it_can_b
         "Replication": 2,
         "Rights": 13,
     }  # as release 0.2 wrote them first
-    released |= {"Copy": 6, "Job": 7, "Schedule": 19, "SnapshotSchedule": 4}
+    released |= {"Copy": 6, "Job": 7, "Schedule": 19, "Snapshot": 7, "SnapshotSchedule": 4}
     grown = {name: count for name, count in released.items() if len(found[name].__struct_fields__) > count}
     assert grown == codec._GROWN
 

@@ -36,11 +36,11 @@ def picture(client: Any) -> dict[str, Any]:
 
 
 def take_snapshot(cluster: DevCluster, name: str) -> None:
-    """Afterwards only this snapshot holds the objects of `SAVED`."""
+    """Afterwards only this locked snapshot holds the objects of `SAVED`."""
     client, bucket = cluster.client(), "demo"
     for key, body in SAVED.items():
         client.upload_fileobj(io.BytesIO(body), bucket, key)
-    done = cluster.command("snapshot", "create", bucket, name)
+    done = cluster.command("snapshot", "create", bucket, name, "--lock", "1d", "--yes")
     assert done.returncode == 0, done.stderr
     client.put_object(Bucket=bucket, Key="saved/small", Body=b"overwritten")
     client.delete_object(Bucket=bucket, Key="saved/in-parts")
@@ -103,6 +103,10 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
         url = f"http://127.0.0.1:{port}"
         assert picture(tools.s3_client(url, facts["access_key"], facts["secret_key"])) == before
         assert in_snapshot(tools.s3_client(url, facts["access_key"], facts["secret_key"]), "monday") == SAVED
+        assert (
+            "is locked until"
+            in tools.run_mys3d("snapshot", "delete", "demo", "monday", "--yes", "--data", str(data)).stderr
+        )
         again = tools.s3_client(url, key["access_key"], key["secret_key"])
         assert again.get_object(Bucket="hers", Key="x")["Body"].read() == b"hers"
         assert tools.run_mys3d("doctor", "--data", str(data)).stdout == "no damage was found\n"
@@ -120,6 +124,8 @@ def test_a_survivor_continues_with_all_it_holds_and_refuses_the_others(doomed: A
         tools.eventually(lambda: "serves S3" in (tmp_path / "n3").read_text(), 60, "it serves")
         assert picture(doomed.client("n3")) == before
         assert in_snapshot(doomed.client("n3"), "tuesday") == SAVED
+        deletion = tools.run_mys3d("snapshot", "delete", "demo", "tuesday", "--yes", "--data", str(doomed.data / "n3"))
+        assert "is locked until" in deletion.stderr
         tools.eventually(lambda: "peer connection ended" in (tmp_path / "n3").read_text(), 60, "n1 is refused")
         status = json.loads(tools.run_mys3d("status", "--json", "--data", str(doomed.data / "n3")).stdout)
         assert [node["name"] for node in status["nodes"]] == ["n3"]

@@ -83,6 +83,8 @@ _SENTENCES: Final = {
     "undo-bucket": "Restore the deleted bucket {bucket}",
     "snapshot-create": "Take a snapshot of {bucket}",
     "snapshot-delete": "Delete the snapshot {name} of {bucket}",
+    "snapshot-lock": "Lock the snapshot {name} of {bucket}",
+    "snapshot-release": "Release the held snapshots of {bucket}",
     "snapshot-schedule": "Change the snapshot schedule of {bucket}",
     "snapshot-restore": "Restore {object} from the snapshot {name}",
     "target-add": "Save the target {name}",

@@ -18,7 +18,7 @@ from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketName, LogIndex
 from mys3d.objects.bulk_delete import Progress
-from mys3d.registry import queries
+from mys3d.registry import queries, snapshots
 
 _NUMBER: Final = re.compile(r"[0-9]{1,18}")
 _CURSOR: Final = re.compile(r"(0[0-3]([0-9a-f]{2})*)?")  # of `contents.removable`, in hex
@@ -63,6 +63,8 @@ async def empty(visit: Visit) -> Response:
     has_snapshots = with_bucket and bucket is not None and bucket.newest_snapshot > 0
     if has_snapshots and (missing := visit.visitor.lacks(DeleteSnapshot, name)):  # before anything is deleted
         raise S3Error("AccessDenied", visit.t("You need the permission {name}.", name=missing))
+    if has_snapshots and bucket is not None:
+        snapshots.check_bucket_deletion(visit.visitor.ports.registry.view(), bucket.id, visit.visitor.ports.clock.now())
     values: dict[str, Any] = {"name": name, "prefix": prefix, "typed": typed, "with_bucket": with_bucket}
     if "pause" in given:
         return _show(visit, progress=progress, is_paused=True, **values)
