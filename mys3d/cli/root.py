@@ -57,7 +57,11 @@ COMMANDS: Final = {
     "quota": ("mys3d.cli.buckets.usage", "quota", "Show or change the limits of a bucket or a user."),
     "trash": ("mys3d.cli.buckets.trash", "trash", "Keep what is deleted or overwritten for some days."),
     "undo": ("mys3d.cli.buckets.trash", "undo", "Restore deleted or overwritten objects, or a deleted bucket."),
-    "snapshot": ("mys3d.cli.buckets.snapshot", "snapshot", "Take, schedule, lock, restore and delete snapshots of buckets."),
+    "snapshot": (
+        "mys3d.cli.buckets.snapshot",
+        "snapshot",
+        "Take, schedule, lock, restore and delete snapshots of buckets.",
+    ),
     "handover": ("mys3d.cli.access.handover", "handover", "Create a bucket and a key for it, to hand over to someone."),
     "user": ("mys3d.cli.access.users", "user", "Create, list and delete users."),
     "key": ("mys3d.cli.access.users", "key", "Create, change and delete the access keys of users."),
