@@ -90,7 +90,7 @@ class Services:
 
         Raises Rejected, Unavailable, OutcomeUnknown; for a visitor S3Error AccessDenied.
         """
-        if caller is not None and (call := call_of(request)).changes_machines and call.changes(request):
+        if caller is not None and (call := call_of(request)).endangers_locks(request):
             await snapshots.check_none_protected(self.ports, call.name)
         function, names = handler_of(request)
         own = {REQUEST: request, CALLER: caller}

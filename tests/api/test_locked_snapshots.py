@@ -163,7 +163,8 @@ async def test_a_bucket_is_refused_before_it_is_emptied_and_machines_are_out_of_
     form = {"name": BUCKET, "typed": BUCKET, "with_bucket": "1", "until": "999999", "total": "1"}
     assert "is locked until" in (await attack.reader.post("empty-bucket", **form)).text
     token, removal = partial(attack.ask, calls.NewToken()), partial(attack.ask, calls.Remove("n1", 2))
-    for send in (attack.delete_bucket, token, removal):
+    drain = partial(attack.ask, calls.Depart(calls.Act.DRAIN, dry_run=False))
+    for send in (attack.delete_bucket, token, removal, drain):
         with pytest.raises(Rejected) as refusal:
             await send()
         assert refusal.value.reason is Reason.SNAPSHOT_PROTECTED

@@ -45,6 +45,7 @@ PREVIEWED: Final = {
     "packed.txt.gz": gzip.compress(b"<" * 10_000_000),
     "columns.parquet": _FOOTER + len(_FOOTER).to_bytes(4, "little") + b"PAR1",
 }
+LOCKED: Final = "locked"  # a bucket with as many locked snapshots as it can have
 DEEP_KEYS: Final = [f"deep/{number:04}{'/' * 1_000}x" for number in range(1_000)]
 SEARCHED_KEYS: Final = [f"{number:04}{chr(1) * 200}/{'/' * 200}{'ab' * 300}" for number in range(5_000)]
 _NEARLY_FITTING: Final = f"*{'a?' * (limits.search_wildcards_max - 2)}b*"
@@ -64,6 +65,7 @@ def of_apis(port: int, keys: Keys, bucket: str, operator: Operator) -> Iterator[
     yield from _iam(port, keys)
     yield from _minio(port, keys)
     yield from _admin(port + 1, operator)
+    yield from _locks(port + 1, operator)
     yield from _console(port + 1, bucket, operator)
 
 
@@ -151,6 +153,26 @@ def of_searches(port: int, bucket: str, operator: Operator) -> Iterator[Costly]:
         headers = {"authorization": operator.sign("POST", target, body)}
         request = _request(f"the largest response of {name}", "POST", port + 1, target, headers, body)
         yield Costly(request.name, "POST", request.data, is_admin=True, is_repeatable=False)
+
+
+def _locks(port: int, operator: Operator) -> Iterator[Costly]:
+    """Each reads the rows of all snapshots of its bucket, and changes nothing."""
+    for name, fields in (
+        ("snapshot-list", {}),
+        ("snapshot-create", {"name": "last", "lock_seconds": 60}),
+        ("snapshot-lock", {"name": "s0", "seconds": 1}),
+        ("snapshot-delete", {"name": "s0"}),
+        ("snapshot-release", {}),
+        ("snapshot-schedule", {"hourly": 1, "hourly_lock_seconds": 3600 * 200}),
+    ):
+        target, body = f"{API_PATH}/{name}", json.dumps({"bucket": LOCKED, **fields}).encode()
+        headers = {"authorization": operator.sign("POST", target, body)}
+        request = _request(f"admin {name} among locks", "POST", port, target, headers, body)
+        yield Costly(request.name, "POST", request.data, is_admin=True, is_repeatable=False)
+    page = _request(
+        "console snapshots among locks", "GET", port, f"/snapshots?name={LOCKED}", {"cookie": operator.cookie}, b""
+    )
+    yield Costly(page.name, "GET", page.data, is_admin=True)
 
 
 def _console(port: int, bucket: str, operator: Operator) -> Iterator[Costly]:

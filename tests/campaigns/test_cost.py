@@ -25,7 +25,7 @@ from mys3d import limits
 from mys3d.admin.calls import CALLS
 from mys3d.bench.measure import resident_bytes_max
 from mys3d.bench.sign import Signer
-from mys3d.cli.admin_client import authorization
+from mys3d.cli.admin_client import ask_any, authorization
 from mys3d.cli.nodes import running_nodes
 from mys3d.console.frame.visit import PAGES, TOKEN
 from mys3d.iam import actions
@@ -35,7 +35,7 @@ from tests.campaigns.checks import Verdict
 from tests.campaigns.client import Answer, Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.costly import LINE_BYTES, OFFSET, Pairs, Place, everything, of_extensions
-from tests.campaigns.costly_apis import DEEP_KEYS, FORM, PREVIEWED, SEARCHED_KEYS, Operator, of_searches
+from tests.campaigns.costly_apis import DEEP_KEYS, FORM, LOCKED, PREVIEWED, SEARCHED_KEYS, Operator, of_searches
 from tests.campaigns.costly_policies import prepare_policies, under_policies
 from tests.campaigns.siege import Costly, Siege, Wait, Watch, cpu_seconds, processes, send_once
 from tests.free_ports import free_port_run
@@ -101,6 +101,10 @@ def prepare(cluster: Cluster) -> Place:
         ask("PUT", "/log", (), b"%0*d" % (LINE_BYTES, number), [(OFFSET, str(number * LINE_BYTES))])
     for key, body in PREVIEWED.items():
         ask("PUT", f"/previews/{key}", (), body)
+    data = cluster.places[0].data
+    ask_any(data, "POST", "/bucket-create", {"bucket": LOCKED})
+    for number in range(limits.snapshots_max - 1):
+        ask_any(data, "POST", "/snapshot-create", {"bucket": LOCKED, "name": f"s{number}", "lock_seconds": 86400})
     return Place(port, KEYS, BUCKET, upload, etags, sign_in(cluster))
 
 

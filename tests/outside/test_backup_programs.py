@@ -31,13 +31,14 @@ from tests.clients.cache import debian, go_program
 from tests.clients.programs import contents, some_files
 from tests.free_ports import free_port_run
 from tests.outside.stores import Store
-from tests.system.conftest import DevCluster, start_dev
+from tests.system.conftest import DevCluster, eventually, start_dev
 from tests.system.pages import blocks_of, commands_of, environment_for, run, run_shell
 from tests.web.certificates import write_pair
 
 pytestmark = pytest.mark.campaign
 
 PAGE = "use/backup-programs.md"
+LOCKS_PAGE = "use/locked-snapshots.md"
 KOPIA = "github.com/kopia/kopia@v0.22.3"
 
 
@@ -100,6 +101,51 @@ def recipe(heading: str) -> list[str]:
 def test_restic(user: User) -> None:
     user.type(*recipe("restic"), debian("restic"))
     assert contents(user.folder / "restored/documents") == contents(user.folder / "documents")
+
+
+def test_restic_survives_an_attack_with_roots_key(user: User) -> None:
+    cluster, root, restic = user.cluster, user.cluster.client(), debian("restic")
+    settings, (protection, recovery) = recipe("restic")[0].splitlines()[0], commands_of(LOCKS_PAGE)[:2]
+    user.type(f"{settings}\nrestic init\nrestic backup documents", restic)
+    run_shell(protection.splitlines()[-1], cluster, user.folder)
+
+    def listed() -> Any:
+        return json.loads(cluster.command("snapshot", "list", "backups", "--json").stdout)[0]
+
+    eventually(lambda: listed()["snapshots"], 90, "the schedule has taken its snapshot")
+    snapshot = listed()["snapshots"][0]
+    keys = user.keys("")
+    for key in keys:
+        root.put_object(Bucket="backups", Key=key, Body=b"pay")
+    root.delete_objects(Bucket="backups", Delete={"Objects": [{"Key": key} for key in keys]})
+    with pytest.raises(ClientError, match="AccessDenied"):
+        root.delete_bucket(Bucket="backups")
+
+    def as_thief(*words: str) -> str:
+        """Runs a command with root's key alone, and returns all that it prints."""
+        return user.type(f"mys3d {' '.join(words)} 2>&1 || true", MYS3D_PROFILE="stolen")
+
+    of_root = {"AWS_ACCESS_KEY_ID": cluster.facts["access_key"], "AWS_SECRET_ACCESS_KEY": cluster.facts["secret_key"]}
+    options = '--access-key "$AWS_ACCESS_KEY_ID" --secret-key-file - <<< "$AWS_SECRET_ACCESS_KEY"'
+    user.type(f"mys3d profile add stolen {cluster.node('n1')['admin']} {options}", **of_root)
+    assert "it is off" in as_thief("snapshot schedule backups --off")
+    assert "is locked until" in as_thief("snapshot delete backups", snapshot["name"], "--yes")
+    assert "is locked until" in as_thief("bucket delete backups --yes")
+    assert "can release" in as_thief("admin snapshot-release --bucket backups --yes")
+    assert "no access key or session" in as_thief("token")
+    assert {"mass-change", "schedule-weakened"} <= {each["kind"] for each in cluster.status()["problems"]}
+
+    check = "restic --no-cache {0} check --read-data\nrestic --no-cache {0} restore latest --target {1}"
+    in_place = settings.replace("/backups/", f"/{snapshot['read_as']}/")
+    user.type(f"{in_place}\n{check.format('--no-lock', 'in-place')}", restic, **of_root)
+    script = re.sub(r"(?m)^(mys3d snapshot re[^#\n]*)", r"\1 --yes ", recovery).replace(
+        "daily-2026-05-01", snapshot["name"]
+    )
+    run_shell(script, cluster, user.folder)
+    user.type(f"{settings}\n{check.format('', 'restored')}", restic)
+    for target in ("in-place", "restored"):
+        assert contents(user.folder / target / "documents") == contents(user.folder / "documents")
+    assert listed()["alarm"] is None
 
 
 def test_restic_restores_at_a_full_quota_and_prunes_once_it_is_raised(user: User) -> None:

@@ -347,6 +347,11 @@ def sweep_forgets_older_snapshots(stack: ExitStack) -> None:
     stack.enter_context(patch.object(snapshots, "_sweep_key", sweep_key))
 
 
+@mutant("the deletion of a snapshot does not look at its lock", "fast-gc")
+def lock_ignored(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(snapshots, "refusal_of_deletion", lambda *_: None))
+
+
 @mutant("no leader sweeps what deleted snapshots held", "fast-gc")
 def no_sweep(stack: ExitStack) -> None:
     async def unswept(_: object) -> list[object]:

@@ -1,8 +1,9 @@
-"""Takes, reads and deletes snapshots of the bucket of the clients.        Floor: tests. Called by: world.
+"""Takes, locks, reads and deletes snapshots of the bucket of the clients.        Floor: tests. Called by: world.
 
 Law: whenever a node applies the command that takes a snapshot, all current objects are copied here, so outcomes in
 doubt need no guess. Through any node and at any time, a snapshot reads as its copy. What the copy has of a key also
 counts as a read during the request that took it. After the last deletion, no node keeps a blob that only they held.
+None is deleted before the end of a lock that was acknowledged.
 """
 
 from collections.abc import Iterator
@@ -17,15 +18,15 @@ from msgspec.structs import replace
 
 from mys3d.admin import calls
 from mys3d.admin.buckets.snapshot_diffs import diff_snapshots
-from mys3d.admin.buckets.snapshots import create_snapshot, delete_snapshot, list_snapshots
+from mys3d.admin.buckets.snapshots import create_snapshot, delete_snapshot, list_snapshots, lock_snapshot
 from mys3d.api.services import Services
-from mys3d.errors import S3Error
+from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.digest import Digest
 from mys3d.model.snapshots import BUCKET_PREFIX
 from mys3d.operations.listings import ListObjectsV2, list_objects_v2
 from mys3d.operations.objects import GetObject, get_object
 from mys3d.operations.snapshots import open_source
-from mys3d.registry import keys, versions
+from mys3d.registry import keys, queries, versions
 from mys3d.registry.commands import CreateSnapshot
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Transaction
@@ -39,6 +40,8 @@ if TYPE_CHECKING:
 PAUSE_SECONDS = 0.4  # mean between two requests
 KEPT_MAX = 4
 PAGE_KEYS = 7
+LOCKS_SECONDS = (0, 0, 1, 3)
+UNLOCK_TRIES = 15  # one a second: longer than a lock, and than a clock was ahead
 RETURN_SECONDS = 40.0  # after the last deletion, until all space is back
 
 Copy = dict[str, tuple[str, int]]  # the entity tag and size of each key
@@ -55,6 +58,7 @@ class Snapshots:
         self._deleted: set[str] = set()  # their deletion was acknowledged
         self._asked_at: dict[str, float] = {}  # all that were asked for; removed when they are first known to exist
         self._named_before: set[Digest] = set()  # all blobs, before the last snapshots were deleted
+        self._locked_until: dict[str, int] = {}  # as acknowledged
         self._sent_count = 0
 
     @contextmanager
@@ -83,6 +87,8 @@ class Snapshots:
                 await attempt(node, self._take)
             elif roll < 0.4:
                 await attempt(node, partial(self._delete, self._dice.choice(self._kept)))
+            elif roll < 0.45:
+                await attempt(node, partial(self._lock, self._dice.choice(self._kept)))
             elif roll < 0.5:
                 await attempt(node, self._list)
                 await attempt(node, partial(self._diff, node, self._kept[0], self._kept[-1]))
@@ -93,8 +99,13 @@ class Snapshots:
         self._sent_count += 1
         name = f"s{self._sent_count}"
         self._asked_at[name] = trio.current_time()
-        await create_snapshot(services.ports, calls.CreateSnapshot(BUCKET, name))
+        request = calls.CreateSnapshot(BUCKET, name, self._dice.choice(LOCKS_SECONDS))
+        self._locked_until[name] = (await create_snapshot(services.ports, request)).locked_until
         self._exists(name)
+
+    async def _lock(self, name: str, services: Services) -> None:
+        locked = await lock_snapshot(services.ports, calls.LockSnapshot(BUCKET, name, self._dice.choice(LOCKS_SECONDS)))
+        self._locked_until[name] = max(locked.locked_until, self._locked_until.get(name, 0))
 
     def _exists(self, name: str) -> None:
         if name not in self._kept:
@@ -107,8 +118,16 @@ class Snapshots:
 
     async def _delete(self, name: str, services: Services) -> None:
         self._kept.remove(name)
-        await delete_snapshot(services.ports, calls.DeleteSnapshot(BUCKET, name))
+        try:
+            await delete_snapshot(services.ports, calls.DeleteSnapshot(BUCKET, name))
+        except Rejected as refusal:
+            if refusal.reason is not Reason.SNAPSHOT_PROTECTED:
+                raise
+            self._kept.append(name)
+            return
         self._deleted.add(name)
+        if (early_ms := self._locked_until.get(name, 0) - queries.now(services.ports.registry.view())) > 0:
+            self._world.problems.append(f"snapshot {name} was deleted {early_ms} ms before the end of its lock")
 
     async def _list(self, services: Services) -> list[str]:
         """Finds those whose creation was in doubt. One whose deletion is in doubt stays until the end."""
@@ -160,7 +179,11 @@ class Snapshots:
                 self._exists(name)
                 await self._delete(name, services)
 
-        return await attempt(self._dice.choice(self._world.nodes), read_and_delete) if self.copies else ""
+        for _ in range(UNLOCK_TRIES if self.copies else 0):
+            if (why := await attempt(self._dice.choice(self._world.nodes), read_and_delete)) or not self._kept:
+                return why
+            await trio.sleep(1.0)
+        return f"{self._kept} stay locked" if self._kept else ""
 
     async def judge(self) -> None:
         """At rest, all their space must return."""

@@ -192,3 +192,13 @@ async def test_a_renewed_cluster_key_counts_from_the_next_call_on(open_house: An
 )
 def test_a_caller_on_this_machine_has_its_address_or_loopback(client: Any, expected: bool) -> None:
     assert is_from_this_machine({"client": client, "server": ("192.0.2.1", 9001)}) is expected
+
+
+async def test_the_cluster_key_releases_no_snapshot_from_another_machine(
+    open_house: Any, token: str, monkeypatch: Any
+) -> None:
+    monkeypatch.setattr("mys3d.web.admin.is_from_this_machine", lambda _: False)
+    house, body = await open_house(), '{"bucket": "photos"}'
+    lines = f"Host: x\r\nAuthorization: Bearer {token}\r\nContent-Length: {len(body)}\r\nConnection: close\r\n\r\n"
+    answer = await house.talk(f"POST {API}/snapshot-release HTTP/1.1\r\n{lines}{body}".encode(), house.admin_port)
+    assert (answer[9:12], b"only from the machine" in answer) == (b"403", True)

@@ -38,7 +38,12 @@ class Departure(msgspec.Struct, frozen=True):
     has_shards: bool = False  # some objects are erasure-coded: the counts of copies apply to the others
 
 
-@call("depart", Right.CHANGE, reads=lambda request: request.dry_run)
+@call(
+    "depart",
+    Right.CHANGE,
+    reads=lambda request: request.dry_run,
+    changes_machines=lambda request: request.act not in (Act.PAUSE, Act.STAY),
+)
 class Depart(Request[Departure], frozen=True):
     """Drain, decommission or replace a node, start its maintenance, or undo that."""
 

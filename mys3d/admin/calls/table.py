@@ -44,11 +44,16 @@ class Call:
     needs_majority: bool = True  # as in `Declaration`
     revokes: Callable[[Any], bool] | None = None  # True for requests that only take access away
     needs_permission: bool = True  # False: any user may call it, and its handler decides by their S3 permissions
-    changes_machines: bool = False  # it can put the data, or the cluster key, where its caller controls it
+    # All or some of its requests can remove copies, or put them or the cluster key where the caller controls them.
+    changes_machines: bool | Callable[[Any], bool] = False
     is_local: bool = False  # the cluster key can make it only from the node's own machine
 
     def changes(self, request: Request[object]) -> bool:
         return self.right is not Right.READ and not (self.reads is not None and self.reads(request))
+
+    def endangers_locks(self, request: Request[object]) -> bool:
+        test = self.changes_machines
+        return self.changes(request) and (test(request) if callable(test) else test)
 
     def right_for(self, request: Request[object]) -> Right:
         if self.revokes is not None and self.revokes(request):
@@ -88,7 +93,7 @@ def call(
     needs_majority: bool = True,
     revokes: Callable[[Any], bool] | None = None,
     needs_permission: bool = True,
-    changes_machines: bool = False,
+    changes_machines: bool | Callable[[Any], bool] = False,
     is_local: bool = False,
 ) -> Callable[[Record], Record]:
     """Put the decorated record into the table."""
