@@ -42,6 +42,7 @@ _PATTERN: Final = "*777.jpg"
 _TAG: Final = "project=p777"
 _SEARCHES: Final = {
     "the 100 largest": ("find", "--sort", "size", "--limit", "100"),
+    "the 100 newest": ("find", "--sort", "date", "--limit", "100"),
     "a name pattern": ("find", "--name", _PATTERN),
     "a tag": ("find", "--tag", _TAG),
     "du": ("du",),
@@ -66,6 +67,7 @@ def expected_lines(name: str, objects: int) -> int | None:
     """How many results a search has. None: they are not counted."""
     counts = {
         "the 100 largest": min(100, objects),
+        "the 100 newest": min(100, objects),
         "a name pattern": len(range(777, objects, 3000)),
         "a tag": len(range(777, objects, 1000)),
         "every object": objects,

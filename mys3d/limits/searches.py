@@ -19,4 +19,6 @@ search_slice_rows: Final = 32  # Results and folders that a search handles on th
 background_batch_rows_max: Final = 128  # Rows that a thread in the background handles without releasing the GIL.
 background_batch_seconds: Final = 0.0003  # It takes fewer rows if they take longer than this.
 background_wait_seconds: Final = 0.0005  # How long it waits for a busy event loop before it handles the next rows.
+# How long after the last work of the event loop it keeps pausing, because a request may wait for a disk thread.
+background_careful_seconds: Final = 0.002
 console_carried_bytes_max: Final = 96 * KIB  # The results that a page carries from one call of a search to the next.

@@ -30,6 +30,8 @@ class Pacer:
 
     def __init__(self) -> None:
         self._loop_thread: Final = threading.get_ident()
+        self._loop_used = 0  # its CPU time at the last look, in nanoseconds
+        self._careful_until = 0.0
 
     def batches(self, items: Iterator[T], seconds: float) -> Iterator[list[T]]:
         """Yield batches for about so many seconds, and pause between them. An empty one marks the end of `items`.
@@ -48,19 +50,27 @@ class Pacer:
                 return
             fitting = int(count * limits.background_batch_seconds / max(now - began, _HANDOVER_SECONDS))
             count = max(1, min(fitting, 4 * count, limits.background_batch_rows_max))
-            self._wait_for_idle_loop(now + limits.background_wait_seconds)
+            self._give_way(now)
 
-    def _wait_for_idle_loop(self, until: float) -> None:
-        """The loop is idle if it uses no CPU time while the GIL is free."""
-        while True:
-            before = self._loop_nanoseconds()
+    def _give_way(self, now: float) -> None:
+        """Without requests there is no pause: on a busy machine, each would hand the core to another program."""
+        if self._has_loop_run():
+            self._careful_until = now + limits.background_careful_seconds
+        if now < self._careful_until:
             time.sleep(_HANDOVER_SECONDS)
-            if self._loop_nanoseconds() == before or time.perf_counter() >= until:
-                return
+            while self._has_loop_run() and time.perf_counter() < now + limits.background_wait_seconds:
+                self._careful_until = now + limits.background_careful_seconds
+                time.sleep(_HANDOVER_SECONDS)
 
-    def _loop_nanoseconds(self) -> int:
-        """Other systems have no such clock, so there a thread only releases the GIL between its batches."""
-        return time.clock_gettime_ns(time.pthread_getcpuclockid(self._loop_thread)) if sys.platform == "linux" else 0
+    def _has_loop_run(self) -> bool:
+        """Since the last look. Waking up to wait for the GIL counts."""
+        before, self._loop_used = self._loop_used, _cpu_nanoseconds(self._loop_thread)
+        return self._loop_used != before
+
+
+def _cpu_nanoseconds(thread: int) -> int:
+    """Other systems than Linux may have no such clock. There only the switch interval takes the GIL from a batch."""
+    return time.clock_gettime_ns(time.pthread_getcpuclockid(thread)) if sys.platform == "linux" else 0
 
 
 @asynccontextmanager

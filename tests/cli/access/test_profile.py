@@ -89,6 +89,20 @@ def test_another_key_has_only_its_permissions_and_follows_its_rotation(mys3d: An
     assert mys3d("status", "--profile", "ann").exit_code == Exit.DENIED
 
 
+def test_the_key_of_one_bucket_searches_that_bucket_alone(mys3d: Any, add: Any, server: Server) -> None:
+    add()
+    handed = json.loads(mys3d("handover", "searched", "--json", "--profile", "nas").stdout)
+    client = s3_client(f"http://127.0.0.1:{server.port}", "ROOTKEY", SECRET)
+    client.create_bucket(Bucket="foreign")
+    for bucket in ("searched", "foreign"):
+        client.put_object(Bucket=bucket, Key="a/b.txt", Body=b"123", Tagging="k=v")
+    add(name="own", key=handed["access_key"], secret=handed["secret_key"])
+    found = json.loads(mys3d("find", "--tag", "k=v", "--json", "--profile", "own").stdout)
+    assert (found["bucket"], found["key"], found["tags"]) == ("searched", "a/b.txt", {"k": "v"})
+    assert json.loads(mys3d("du", "--json", "--profile", "own").stdout)["total"]["objects_bytes"] == 3
+    assert mys3d("du", "foreign", "--profile", "own").exit_code == Exit.DENIED
+
+
 @pytest.mark.parametrize(("wrong", "words"), [({"secret": "other"}, "secret key is wrong"), ({"key": "K"}, "not have")])
 def test_a_key_that_the_node_refuses_is_not_saved(add: Any, wrong: dict[str, str], words: str) -> None:
     result = add(**wrong)
