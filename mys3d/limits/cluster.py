@@ -23,8 +23,8 @@ snapshot_schedule_tick_seconds: Final = 60.0
 snapshot_name_chars_max: Final = 40  # The length of the name of a snapshot.
 snapshots_listed_max: Final = 1000  # A list of snapshots ends with the bucket that reaches this many.
 diff_changes_max: Final = 1000  # Changes in one page of a snapshot diff.
-diff_step_keys_max: Final = 200  # Changed keys that a diff looks up between two pauses.
-diff_step_rows_max: Final = 2000  # Rows that a diff scans between two pauses.
+diff_step_keys_max: Final = 200  # Changed keys that a diff looks up in one state of the registry.
+diff_step_rows_max: Final = 2000  # Rows that a diff scans in one state of the registry.
 # The memory in which a node notes the keys that changed between snapshots: about 200,000 keys of 40 bytes.
 changed_keys_bytes_max: Final = 32 * MIB
 restores_max: Final = 64  # Unfinished snapshot restores in the whole cluster. Each status reads them all.

@@ -6,7 +6,7 @@ Source: docs/decisions/0125-diffs-use-an-index-in-memory.md.
 """
 
 from bisect import bisect
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from mys3d import limits
@@ -54,8 +54,10 @@ def of_keys(reader: Reader, sides: Sides, candidates: Iterable[ObjectKey]) -> li
     return [change for key, row in rows if (change := _change(key, first.get(row), second.get(row)))]
 
 
-def scan(reader: Reader, sides: Sides, cursor: str, changes_max: int, snapshot_ids: Sequence[int] = ()) -> Step:
-    """Compare a bounded number of rows from `cursor` on.
+def scan(
+    reader: Reader, sides: Sides, cursor: str, changes_max: int, ticks: Iterator[None], snapshot_ids: Sequence[int] = ()
+) -> Step:
+    """Compare a bounded number of rows from `cursor` on. It takes one of `ticks` for each key, where it can be paused.
 
     `snapshot_ids`: all that the bucket has, in order, if the caller wants to know between which of them keys changed.
     """
@@ -67,6 +69,7 @@ def scan(reader: Reader, sides: Sides, cursor: str, changes_max: int, snapshot_i
     for name, saved, live in histories(reader, start, stop):
         if left <= 0 or len(changes) >= changes_max:
             return Step(changes, keys.key_of(name), since_snapshot)
+        next(ticks)
         left -= 1 + len(saved)
         if not saved and live is not None and version_id(live) < oldest:  # most keys: all snapshots have this row
             continue

@@ -1,5 +1,7 @@
 """What counts as a change."""
 
+from itertools import repeat
+
 from msgspec.structs import replace
 
 from mys3d.registry import commands, snapshot_diffs
@@ -18,6 +20,6 @@ def test_bytes_and_tags_count_and_a_repeated_write_or_a_new_encryption_key_does_
     machine.done(make.delete(bucket, "temporary"))
     machine.done(commands.TagVersion(bucket, "tags", None, (("n", "1"),)))
     machine.done(commands.RewrapVersion(bucket, "rewrapped", version, replace(SEALING, data_key=b"by another key")))
-    scanned = snapshot_diffs.scan(machine.rows, sides, "", 10)
+    scanned = snapshot_diffs.scan(machine.rows, sides, "", 10, repeat(None))
     assert ([each.key for each in scanned.changes], scanned.cursor) == (["bytes", "tags"], None)
     assert snapshot_diffs.of_keys(machine.rows, sides, names) == scanned.changes

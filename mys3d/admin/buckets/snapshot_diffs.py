@@ -1,17 +1,17 @@
 """List what differs between two snapshots of a bucket, or between one and the present.
 
-Invariant: a call takes about a second at most. All diffs of a node together run one bounded step at a time, and pause
-after it for as long as it took. A caller without the cluster key learns only what it could list in both sides.
+Invariant: a call takes about a second at most. It works in bounded steps, in the time that requests leave.
+A caller without the cluster key learns only what it could list in both sides.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from heapq import nsmallest
-from typing import Final
+from itertools import chain, repeat
+from math import inf
 
 import msgspec
-import trio
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -30,10 +30,8 @@ from mys3d.ports import Ports
 from mys3d.registry import snapshot_diffs, snapshots
 from mys3d.registry.snapshot_diffs import Change, Sides, Step
 from mys3d.registry.transaction import Reader
-from mys3d.runtime.per_run import per_run
+from mys3d.runtime.background import in_background
 from mys3d.runtime.threads import in_turn
-
-_turn: Final = per_run(trio.Lock)
 
 
 class _Cursor(msgspec.Struct, array_like=True):
@@ -54,8 +52,8 @@ async def diff_snapshots(
     about = f"{sides.first} {sides.second} {sides.prefix}"
     cursor = decode_cursor(request.after, _Cursor, bucket, about).key if request.after else ""
     page = _Page(ports, sides, compared, request.limit, cursor)
-    known = changed_keys.between(sides)
-    await (page.scan(changed_keys) if known is None else page.look_up(known))
+    candidates = await _candidates(changed_keys, sides, cursor)
+    await (page.scan(changed_keys) if candidates is None else page.look_up(candidates))
     after = "" if page.cursor is None else encode_cursor(_Cursor(page.cursor), bucket, about)
     return DiffPage([_described(change) for change in page.changes], after)
 
@@ -71,9 +69,8 @@ class _Page:
     cursor: str | None  # the next key; None: all are done
     changes: list[Change] = field(default_factory=list)
 
-    async def look_up(self, known: Sequence[Sequence[ObjectKey]]) -> None:
-        """Compare the next of the keys that may have changed."""
-        left = await in_turn(partial(_first_keys, known, self.sides.prefix, self.cursor or ""))
+    async def look_up(self, left: Sequence[ObjectKey]) -> None:
+        """Compare the keys that may have changed."""
         is_cut = len(left) > limits.diff_changes_max  # then the last one only serves as a cursor
         until = self.ports.clock.monotonic() + limits.contents_call_seconds
         while True:
@@ -101,29 +98,34 @@ class _Page:
     def _may_go_on(self, until: float) -> bool:
         return self._room > 0 and self.ports.clock.monotonic() < until
 
-    def _compare(self, keys: Sequence[ObjectKey], cursor: str | None, reader: Reader) -> Step:
-        return Step(snapshot_diffs.of_keys(reader, self.sides, keys), cursor, [])
+    def _compare(self, keys: Sequence[ObjectKey], cursor: str | None, reader: Reader, ticks: Iterator[None]) -> Step:
+        paced = (key for key, _ in zip(keys, ticks, strict=False))
+        return Step(snapshot_diffs.of_keys(reader, self.sides, paced), cursor, [])
 
-    def _scan(self, cursor: str, is_indexed: bool, reader: Reader) -> Step:
+    def _scan(self, cursor: str, is_indexed: bool, reader: Reader, ticks: Iterator[None]) -> Step:
         ids = [each.id for each in snapshots.of_bucket(reader, self.sides.bucket)] if is_indexed else []
-        return snapshot_diffs.scan(reader, self.sides, cursor, self._room, ids)
+        return snapshot_diffs.scan(reader, self.sides, cursor, self._room, ticks, ids)
 
-    async def _step(self, compare: Callable[[Reader], Step]) -> Step:
+    async def _step(self, compare: Callable[[Reader, Iterator[None]], Step]) -> Step:
         def checked(reader: Reader) -> Step:
             for snapshot in self.compared:  # the rows of a deleted one may be gone
                 found = snapshots.find(reader, self.sides.bucket, snapshot.name)
                 if found is None or found.id != snapshot.id:
                     raise Rejected(Reason.NO_SUCH_SNAPSHOT, snapshot.name)
-            return compare(reader)
+            return compare(reader, chain.from_iterable(pacer.batches(repeat(None), inf)))
 
-        async with _turn():
-            began = trio.current_time()
+        async with in_background() as pacer:
             step = await self.ports.registry.scan(checked)
-            if step.cursor is not None:
-                await trio.sleep(trio.current_time() - began)
         self.changes += step.changes
         self.cursor = step.cursor
         return step
+
+
+async def _candidates(index: ChangedKeys, sides: Sides, cursor: str) -> list[ObjectKey] | None:
+    """The next keys that may have changed. None: the index does not know them. Raises Unavailable."""
+    async with in_background():  # so that calls that wait hold no copies of the index
+        known = index.between(sides)
+        return None if known is None else await in_turn(partial(_first_keys, known, sides.prefix, cursor))
 
 
 def _first_keys(known: Sequence[Sequence[ObjectKey]], prefix: str, cursor: str) -> list[ObjectKey]:

@@ -10,7 +10,6 @@ Source: docs/decisions/0125-diffs-use-an-index-in-memory.md.
 from bisect import bisect
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from sys import getsizeof
 from typing import Final
 
 from mys3d import limits
@@ -72,11 +71,10 @@ class ChangedKeys:
                 return
             ids = [each.id for each in snapshots.of_bucket(registry.view(), sides.bucket)]
             bucket = self._buckets.setdefault(sides.bucket, _Bucket())
-            for snapshot, key in step.since_snapshot:
-                self._add(sides.bucket, snapshot, (key,))
+            self._add((sides.bucket, snapshot, key) for snapshot, key in step.since_snapshot)
             bucket.unscanned = None if step.cursor is None else max(step.cursor, bucket.unscanned or "")
             self._keep(sides.bucket, ids)  # some may have been deleted during the scan
-            self._limit()
+            self._shrink()
 
         return learn
 
@@ -91,26 +89,28 @@ class ChangedKeys:
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         for entry in entries:
-            effects = entry.effects
-            if effects.since_snapshot:
-                for bucket, snapshot, key in effects.since_snapshot:
-                    self._add(bucket, snapshot, (key,))
-                self._limit()
-            elif effects.swept:
-                self._keep(*effects.swept[0])
+            if entry.effects.since_snapshot:
+                self._add(entry.effects.since_snapshot)
+            elif entry.effects.swept:
+                self._keep(*entry.effects.swept[0])
+        self._shrink()
 
-    def _add(self, bucket_id: BucketId, snapshot: int, keys: Iterable[ObjectKey]) -> _Interval:
-        bucket = self._buckets.get(bucket_id) or self._buckets.setdefault(bucket_id, _Bucket())
-        interval = bucket.intervals.get(snapshot)
-        if interval is None:
-            interval = bucket.intervals[snapshot] = _Interval(bytes_count=_INTERVAL_BYTES)
-            self.bytes_count += _INTERVAL_BYTES
-        for key in () if interval.is_dropped else keys:
-            if key not in interval.keys:
-                interval.keys[key], size = None, getsizeof(key) + _SLOT_BYTES
+    def _add(self, changed: Iterable[tuple[BucketId, int, ObjectKey]]) -> None:
+        last = 0  # no two buckets have a snapshot with the same id
+        for bucket_id, snapshot, key in changed:
+            if snapshot != last:
+                last, interval = snapshot, self._interval(bucket_id, snapshot)
+            if key not in interval.keys and not interval.is_dropped:
+                interval.keys[key], size = None, key.__sizeof__() + _SLOT_BYTES
                 interval.bytes_count += size
                 self.bytes_count += size
-        return interval
+
+    def _interval(self, bucket_id: BucketId, snapshot: int) -> _Interval:
+        bucket = self._buckets.get(bucket_id) or self._buckets.setdefault(bucket_id, _Bucket())
+        if snapshot not in bucket.intervals:
+            bucket.intervals[snapshot] = _Interval(bytes_count=_INTERVAL_BYTES)
+            self.bytes_count += _INTERVAL_BYTES
+        return bucket.intervals[snapshot]
 
     def _keep(self, bucket_id: BucketId, ids: Sequence[int]) -> None:
         """Join the interval of each snapshot that is not in `ids` to the one before it, if there is one."""
@@ -121,13 +121,13 @@ class ChangedKeys:
             gone = bucket.intervals.pop(snapshot)
             self.bytes_count -= gone.bytes_count
             if place := bisect(ids, snapshot):
-                joined = self._add(bucket_id, ids[place - 1], gone.keys)
+                self._add((bucket_id, ids[place - 1], key) for key in gone.keys)
                 if gone.is_dropped:
-                    self._drop(joined)
+                    self._drop(self._interval(bucket_id, ids[place - 1]))
         if not ids:
             del self._buckets[bucket_id]
 
-    def _limit(self) -> None:
+    def _shrink(self) -> None:
         """A scan costs least, for each change, where there are most. Dropping a quarter makes this rare."""
         if self.bytes_count <= limits.changed_keys_bytes_max:
             return
