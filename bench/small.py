@@ -24,6 +24,7 @@ from mys3d.bench.measure import family_of
 from mys3d.bench.run import order_of
 from mys3d.bench.sizes import parse_size
 from mys3d.bench.workload import Load, Workload
+from mys3d.cli.admin_client import ask_any
 
 _CPU_CLOCK: Final = 2  # CPUCLOCK_SCHED of the kernel: what a process has run so far
 
@@ -78,6 +79,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--concurrency", type=int, default=8)
     parser.add_argument("--rounds", type=int, default=80)
     parser.add_argument("--slice", type=float, default=0.2, help="seconds")
+    parser.add_argument("--snapshots", action="store_true", help="take one before each slice; at most 256 in all")
     return parser.parse_args(arguments)
 
 
@@ -95,6 +97,9 @@ def main(arguments: Sequence[str]) -> None:
                     workload.prepare()
                 for number in range(words.rounds):
                     for side in order_of(sides, number):
+                        if words.snapshots:
+                            taken = {"bucket": side.target.bucket, "name": f"{operation}-{number}"}
+                            ask_any(Path(folder, side.name), "POST", "/snapshot-create", taken)
                         found[side.name].append(cost(side, loads[side.name], words.concurrency, words.slice))
                 table = list(found), list(found.values())
                 print(line(operation, *table) + paired(*table), flush=True)

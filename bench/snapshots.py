@@ -1,10 +1,11 @@
-"""What snapshots cost: writes beside them, taking one of a large bucket, listing it, a restore, and the sweep.
+"""What snapshots cost: writes beside them, taking one of a large bucket, listing it, a restore, the sweep, and diffs.
 
 python -m bench.snapshots --objects 1000000 --rounds 40
 
 Writes go over HTTP in turns to two buckets on each of two nodes, so that both nodes have the same work in the
 background. One of these buckets has a snapshot, and each overwrite and delete is the first change of its key since.
 The table shows the CPU of the node for each request. The large bucket is filled as in bench.scale; 0 skips it.
+Diffs run in a bucket of the same size, whose many other snapshots have saved a tenth of its rows.
 """
 
 import argparse
@@ -13,9 +14,11 @@ import statistics
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
+from itertools import cycle
 from pathlib import Path
 from typing import Any, Final
 
@@ -39,6 +42,11 @@ CONNECTIONS: Final = 8
 TURN_REQUESTS: Final = 250
 PAGES_COUNT: Final = 20  # of 1,000 keys, in one turn
 TAKEN_COUNT: Final = 5
+OTHER_SNAPSHOTS: Final = 100
+CHANGES_COUNT: Final = 100
+DIFFS_COUNT: Final = 20
+GETS_PER_SECOND: Final = 500
+GETS_SECONDS: Final = 5.0  # of those without a diff
 SECONDS_MAX: Final = 3_600.0
 POLL_SECONDS: Final = 0.1
 
@@ -175,15 +183,74 @@ def large_bucket(folder: Path, objects: int, rounds: int) -> None:
         print(f"sweep of {len(keys):,} objects: {time.perf_counter() - began:.1f} s, {each_us:.0f} us of CPU for each")
 
 
+def diff_seconds(node: RunningNode, to: str) -> float:
+    """The time of all calls for the changes since the snapshot `first`."""
+    began, pages = time.perf_counter(), [admin(node, "diff", bucket=BUCKET, name="first", to=to)]
+    while pages[-1]["after"]:
+        pages.append(admin(node, "diff", bucket=BUCKET, name="first", to=to, after=pages[-1]["after"]))
+    assert sum(len(page["changes"]) for page in pages) == CHANGES_COUNT
+    return time.perf_counter() - began
+
+
+def time_diffs(node: RunningNode, what: str, to: str) -> None:
+    times = [1000 * diff_seconds(node, to) for _ in range(DIFFS_COUNT)]
+    print(f"diff {what}: median {statistics.median(times):.0f} ms, at most {max(times):.0f} ms", flush=True)
+
+
+def get_p99_ms(node: RunningNode, keys: Sequence[str], bounds: Bounds) -> float:
+    caller = Caller(node.target, node.target.endpoints[0])
+    requests = cycle([caller.get(key, BODY_BYTES, None) for key in keys])
+    result = run([Connection(node.target.endpoints, requests) for _ in range(CONNECTIONS)], bounds, GETS_PER_SECOND)
+    if result.errors_count:
+        raise SystemExit(f"{node.data}: {dict(result.errors)}")
+    return 1000 * statistics.quantiles([each for own in result.latencies.values() for each in own], n=100)[98]
+
+
+def diffs(data: Path, objects: int) -> None:
+    """A hundred changes: a third each of new, overwritten and deleted keys."""
+    fill(begin(data), objects, BODY_BYTES)
+    third, share = CHANGES_COUNT // 3, objects // 10 // OTHER_SNAPSHOTS
+
+    def take_others(node: RunningNode, numbers: range) -> None:
+        for number in numbers:
+            admin(node, "create", bucket=BUCKET, name=f"other-{number}")
+            cpu_us(node, deletes(node.target, list(map(key_of, range(number * share, (number + 1) * share))), 1), 1)
+
+    with running(data) as node:
+        take_others(node, range(OTHER_SNAPSHOTS // 2))
+        admin(node, "create", bucket=BUCKET, name="first")
+        changed = list(map(key_of, range(objects - 2 * third, objects - 2 * third + CHANGES_COUNT)))
+        cpu_us(node, writes(node.target, "DELETE", changed[:third]), 1)
+        cpu_us(node, writes(node.target, "PUT", changed[third:]), 1)
+        node.quiet(SECONDS_MAX)
+        time_diffs(node, "since a snapshot", "")
+        admin(node, "create", bucket=BUCKET, name="second")
+        take_others(node, range(OTHER_SNAPSHOTS // 2, OTHER_SNAPSHOTS))
+        node.quiet(SECONDS_MAX)
+        time_diffs(node, "between two snapshots", "second")
+    with running(data) as node, ThreadPoolExecutor(1) as pool:
+        node.quiet(SECONDS_MAX)
+        read = list(map(key_of, range(objects // 2, objects // 2 + TURN_REQUESTS)))
+        alone = [get_p99_ms(node, read, Bounds(GETS_SECONDS)) for _ in ("warm-up", "measured")][-1]
+        scan = pool.submit(diff_seconds, node, "second")
+        beside = get_p99_ms(node, read, Bounds(SECONDS_MAX, is_over=scan.done))
+        print(f"first diff after a start: {scan.result():.1f} s; p99 of GETs {beside:.1f} ms, before it {alone:.1f} ms")
+        time_diffs(node, "after that", "second")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--objects", type=int, default=1_000_000, help="of the large bucket; a tenth is deleted")
     parser.add_argument("--rounds", type=int, default=40)
+    parser.add_argument("--only-diffs", action="store_true")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="mys3d-bench-") as folder:
-        compare_writes(Path(folder), arguments.rounds)
-        if arguments.objects:
+        if not arguments.only_diffs:
+            compare_writes(Path(folder), arguments.rounds)
+        if arguments.objects and not arguments.only_diffs:
             large_bucket(Path(folder), arguments.objects, arguments.rounds)
+        if arguments.objects:
+            diffs(Path(folder) / "diffs", arguments.objects)
 
 
 if __name__ == "__main__":

@@ -301,7 +301,7 @@ class Cluster:
         found: dict[str, Any] = json.loads(body)
         return found
 
-    def call(self, name: str, **fields: object) -> Any:
+    def call(self, name: str, /, **fields: object) -> Any:
         """Make a call of the admin API on the first node. Raises Failure."""
         node = read_node(best_place(self.places[0].data, self.places[0].state))
         assert node is not None

@@ -69,6 +69,14 @@ def of_apis(port: int, keys: Keys, bucket: str, operator: Operator) -> Iterator[
     yield from _console(port + 1, bucket, operator)
 
 
+def of_diffs(port: int, bucket: str, operator: Operator) -> Iterator[Costly]:
+    """Through the console, whose requests can be repeated. With a prefix, a scan does not rebuild the index."""
+    for what, fields in (("all", "s0&prefix=0"), ("few of many", "s1&to=s255&prefix=1"), ("many", "s1&to=s9&prefix=0")):
+        target = f"/snapshot-diff?name={bucket}&snapshot={fields}"
+        request = _request(f"diff of {what}", "GET", port + 1, target, {"cookie": operator.cookie}, b"")
+        yield Costly(request.name, "GET", request.data, is_admin=True)
+
+
 def _request(name: str, method: str, port: int, target: str, headers: Mapping[str, str], body: bytes) -> Costly:
     given = {"host": f"127.0.0.1:{port}", "content-length": str(len(body)), **headers}
     head = "".join(f"{header}: {value}\r\n" for header, value in given.items())

@@ -35,7 +35,16 @@ from tests.campaigns.checks import Verdict
 from tests.campaigns.client import Answer, Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.costly import LINE_BYTES, OFFSET, Pairs, Place, everything, of_extensions
-from tests.campaigns.costly_apis import DEEP_KEYS, FORM, LOCKED, PREVIEWED, SEARCHED_KEYS, Operator, of_searches
+from tests.campaigns.costly_apis import (
+    DEEP_KEYS,
+    FORM,
+    LOCKED,
+    PREVIEWED,
+    SEARCHED_KEYS,
+    Operator,
+    of_diffs,
+    of_searches,
+)
 from tests.campaigns.costly_policies import prepare_policies, under_policies
 from tests.campaigns.siege import Costly, Siege, Wait, Watch, cpu_seconds, processes, send_once
 from tests.free_ports import free_port_run
@@ -52,6 +61,8 @@ SIGNED_FOR = 50  # sieges
 SHOWN = 8
 SILENT = 200  # clients
 KEYS_COUNT = 1_200  # a page, and more
+ONCE_CHANGED = 20_000  # keys
+OFTEN_CHANGED = 20
 ORIGINS = "".join(f"<AllowedOrigin>http://{number}</AllowedOrigin>" for number in range(8))
 HEADERS = "".join(f"<AllowedHeader>x-{number}*</AllowedHeader>" for number in range(8))
 RULE = f"<CORSRule><AllowedMethod>PUT</AllowedMethod>{ORIGINS}{HEADERS}</CORSRule>"
@@ -270,6 +281,43 @@ def test_no_search_keeps_a_node_from_saying_that_it_lives(loopback_cluster: Call
     memory = resident_bytes_max(cluster.nodes[cluster.names[0]].pid) / MIB
     verdict.figures["memory at most"] = f"{memory:.0f} MiB"
     verdict.problems += [*cluster.crashes, *([f"{memory:.0f} MiB of memory"] if memory > RSS_MIB_MAX else [])]
+    verdict.conclude()
+
+
+@pytest.mark.campaign
+def test_no_diff_of_snapshots_keeps_a_node_from_saying_that_it_lives(
+    loopback_cluster: Callable[..., Cluster], seed: int, scale: float
+) -> None:
+    """Long keys that nearly fill the index, some of which have a saved row in every snapshot."""
+    cluster, verdict = loopback_cluster(1), Verdict("cost of diffs", seed)
+    name, port = cluster.names[0], cluster.places[0].port
+    signer = Signer(KEYS, f"127.0.0.1:{port}")
+
+    def put(body: bytes, number: int) -> None:
+        head = signer.head("PUT", f"/{BUCKET}/{number:05}{'&' * 1_000}", length=len(body))
+        with closing(Connection("127.0.0.1", port, KEYS)) as connection:
+            assert connection.say("PUT", head + body).status == 200
+
+    with ThreadPoolExecutor(16) as pool:
+        for number in range(limits.snapshots_max):
+            cluster.call("snapshot-create", bucket=BUCKET, name=f"s{number}")
+            count = OFTEN_CHANGED if number else int(ONCE_CHANGED * min(1, scale))
+            list(pool.map(partial(put, b"%d" % number), range(count)))
+    for state in ("indexed", "scanned"):
+        if state == "scanned":
+            cluster.kill(name)
+            cluster.launch(name)
+            cluster.heal()
+        assert len(cluster.call("snapshot-diff", bucket=BUCKET, name="s0", prefix="00")["changes"]) > 0
+        requests = list(of_diffs(port, BUCKET, sign_in(cluster)))
+        sweep(cluster, requests)  # the first view compiles the templates
+        outcomes = [besiege(cluster, [each], CONNECTIONS) for each in requests]
+        assert {answer for outcome in outcomes for answer in outcome.answers} == {"200"}
+        report(verdict, state, [*outcomes, besiege(cluster, requests, CONNECTIONS_MIXED[-1])])
+        memory = resident_bytes_max(cluster.nodes[name].pid) / MIB
+        verdict.figures[f"{state}: memory at most"] = f"{memory:.0f} MiB"
+        verdict.problems += [f"{memory:.0f} MiB of memory"] if memory > RSS_MIB_MAX else []
+    verdict.problems += cluster.crashes
     verdict.conclude()
 
 
