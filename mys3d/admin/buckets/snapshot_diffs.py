@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.buckets.contents import bucket_of, decode_cursor, encode_cursor
 from mys3d.admin.buckets.snapshots import snapshot_of
+from mys3d.admin.buckets.visibility import Listable, Place
 from mys3d.admin.calls.snapshot_diffs import ComparedObject, DiffPage, ObjectChange
 from mys3d.admin.handlers import handles
 from mys3d.auth import authors, needs
@@ -55,7 +56,10 @@ async def diff_snapshots(
     candidates = await _candidates(changed_keys, sides, cursor)
     await (page.scan(changed_keys) if candidates is None else page.look_up(candidates))
     after = "" if page.cursor is None else encode_cursor(_Cursor(page.cursor), bucket, about)
-    return DiffPage([_described(change) for change in page.changes], after)
+    listable = Listable(ports, caller, Place(bucket.name, bucket, request.prefix))
+    await listable.look()  # a policy may deny the listing of some folders below the prefix
+    shown = [each for each in page.changes if await listable.has(each.key[: each.key.rfind("/") + 1])]
+    return DiffPage([_described(change) for change in shown], after)
 
 
 @dataclass(slots=True)

@@ -42,7 +42,10 @@ async def test_a_visitor_sees_only_what_it_may_list_in_snapshots(root, visitor, 
     await visitor.ask(calls.CreateUser("ann"))
     actions = [each for each in ("mys3d:ReadSnapshot", "mys3d:DiffSnapshots") if each != lacking]
     own = {"StringLike": {"s3:prefix": "own/*"}}
+    denied = {"StringLike": {"s3:prefix": "own/secret/*"}}
+    await visitor.s3("PUT", "pictures", "own/secret/new")
     statements = [
+        {"Effect": "Deny", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::pictures", "Condition": denied},
         {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::pictures", "Condition": own},
         {"Effect": "Allow", "Action": actions, "Resource": "arn:mys3d:admin:::bucket/pictures"},
     ]
