@@ -112,12 +112,16 @@ def watch(
             tx.delete(keys.baselines(bucket))
         return
     row, counted = baselines_of(tx, bucket), counters.counters(tx, bucket)
-    watched = settings.watched
-    periods = {each.period: each for each in (row.periods if row is not None else ()) if each.period in watched}
+    watched, running = settings.watched, () if row is None else row.periods
+    periods = {each.period: each for each in running if settings.retention.of(each.period)}
     present = Held() if counted is None else counted.held
-    for period in watched:
+    for period in Period:
         newest = next((each for each in reversed(snapshots) if each.schedule == period), None)
-        if newest is not None and (period not in periods or periods[period].snapshot < newest.id):
+        if newest is None or (period in periods and periods[period].snapshot >= newest.id):
+            continue
+        if period not in watched:  # a series can be added at once, so the count of a week runs to its end
+            periods.pop(period, None)
+        else:
             # While a bucket is still being counted, the figures are too low, and the alarm comes too early.
             count = max(1, present.objects_count) if newest.objects_count is None else newest.objects_count
             size = present.bytes_count if newest.bytes_count is None else newest.bytes_count

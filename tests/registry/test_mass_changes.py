@@ -108,3 +108,16 @@ def test_weeks_count_only_in_a_schedule_that_has_nothing_else(machine, daily, ex
         run(machine, bucket, 24 * day)
         machine.done(make.put(bucket, key, "xx"))
     assert held(machine, bucket) == expected
+
+
+@pytest.mark.parametrize("added", ["hourly", "daily"])
+def test_adding_a_series_does_not_end_the_count_of_the_week(machine, added):
+    bucket = watched(machine, weekly=1)
+    machine.done(make.delete(bucket, "k0"))
+    machine.done(change(bucket, **{added: 1}))
+    for day, key in enumerate(KEYS[1:5], 1):
+        machine.done(make.put(bucket, key, "xx"))
+        run(machine, bucket, 24 * day)
+    assert held(machine, bucket) == ["weekly-2027-01-04"]
+    run(machine, bucket, 24 * 7)
+    assert [each.period for each in mass_changes.baselines_of(machine.rows, bucket).periods] == [added]
