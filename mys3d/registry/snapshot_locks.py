@@ -94,6 +94,9 @@ def refusal_of_slots(reader: Reader, bucket: BucketId, now: int) -> Rejected | N
 
 
 def has_protected(reader: Reader) -> bool:
-    """True when some bucket has an alarm or a locked snapshot. It may read the rows of all snapshots."""
+    """True when some bucket has an alarm, a locking schedule or a locked snapshot. It may read the rows of them all."""
+    schedules = (SCHEDULE.of(reader, bucket) for bucket, _ in buckets.names(reader))
+    if any(each is not None and each.locks.longest for each in schedules):  # a key taken now would break its next locks
+        return True
     now, rows = entries.now(reader), reader.scan(*keys.stretch(keys.SNAPSHOTS))
     return any(mass_changes.alarms(reader)) or any(snapshots.decode_snapshot(row).locked_until > now for _, row in rows)

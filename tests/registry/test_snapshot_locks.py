@@ -19,6 +19,7 @@ from mys3d.registry.commands import (
     SetSnapshotSchedule,
 )
 from mys3d.registry.outcomes import Applied
+from mys3d.registry.snapshot_locks import has_protected
 from mys3d.registry.snapshot_schedules import pending_of
 from mys3d.registry.snapshots import SCHEDULE
 from tests.registry.test_snapshot_schedules import MONDAY, names, run
@@ -110,6 +111,19 @@ def test_a_pending_change_is_not_widened_for_free_and_can_be_cancelled(machine):
     machine.done(change(bucket, cancels=True))
     at(machine, 99, ApplyPendingSchedule(bucket))
     assert SCHEDULE.of(machine.rows, bucket).settings == ScheduleSettings(Retention(3, 5), Locks(daily=DAY), 50)
+
+
+def test_a_locking_schedule_protects_the_machines_also_while_no_snapshot_is_locked(machine):
+    bucket = machine.bucket()
+    machine.done(change(bucket, alarm=50, daily=7))
+    assert not has_protected(machine.rows)
+    machine.done(change(bucket, (None, HOUR, None)))
+    assert has_protected(machine.rows), "before its first snapshot"
+    run(machine, bucket, 0)
+    at(machine, 2, change(bucket, daily=0))
+    assert has_protected(machine.rows), "between two locks"
+    at(machine, 3, ApplyPendingSchedule(bucket))
+    assert not has_protected(machine.rows)
 
 
 def test_counts_and_locks_have_to_fit(machine):
