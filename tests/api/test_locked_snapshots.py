@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -156,7 +157,9 @@ async def test_no_call_of_root_harms_a_protected_snapshot(attack: Attack, protec
         assert (await attack.s3("GET", f"/sthree-{BUCKET}--{name}/{key}")).body == body
 
 
-async def test_a_bucket_is_refused_before_it_is_emptied_and_machines_are_out_of_reach(attack: Attack) -> None:
+async def test_a_bucket_is_refused_before_it_is_emptied_and_machines_are_out_of_reach(
+    attack: Attack, tmp_path: Path
+) -> None:
     await attack.prepare("locked")
     await attack.s3("PUT", f"/{BUCKET}/new", b"new")
     assert (await attack.s3("DELETE", f"/{BUCKET}", b"", {FORCE_DELETE: "true"})).status == 403
@@ -164,7 +167,8 @@ async def test_a_bucket_is_refused_before_it_is_emptied_and_machines_are_out_of_
     assert "is locked until" in (await attack.reader.post("empty-bucket", **form)).text
     token, removal = partial(attack.ask, calls.NewToken()), partial(attack.ask, calls.Remove("n1", 2))
     drain = partial(attack.ask, calls.Depart(calls.Act.DRAIN, dry_run=False))
-    for send in (attack.delete_bucket, token, removal, drain):
+    reading = partial(attack.ask, calls.BeginImport(path=str(tmp_path)))
+    for send in (attack.delete_bucket, token, removal, drain, reading):
         with pytest.raises(Rejected) as refusal:
             await send()
         assert refusal.value.reason is Reason.SNAPSHOT_PROTECTED

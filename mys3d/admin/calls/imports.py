@@ -85,6 +85,7 @@ class ImportFindings(msgspec.Struct, frozen=True):
     "import-begin",
     Right.ACCESS,
     secrets=hidden("secret_key", "session_token") | {"url": Secrecy.URL},
+    changes_machines=lambda request: bool(request.path),  # a volume of plain files may contain the data directory
 )
 class BeginImport(Request[ImportStatus], frozen=True):
     """Plan an import from another store, or compare both sides. Nothing is copied before `import-confirm`."""
