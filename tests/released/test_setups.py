@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -16,7 +17,7 @@ from tests.node.ownership.machine import listing
 from tests.released import setups
 from tests.released.data import unpacked
 from tests.released.setups import COMPRESSED, NOW, PLAIN, ROOT_KEY, SNAPSHOT, THEN, check_history, objects_of
-from tests.released.software import THIRD, TODAY, Node, Software
+from tests.released.software import THIRD, TODAY, Node, Software, eventually
 from tests.released.test_data import restore
 
 Start = Callable[..., None]
@@ -62,6 +63,35 @@ def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start,
     check_history(node, ROOT_KEY)
     node.say("snapshot", "restore", COMPRESSED, SNAPSHOT, "--yes")
     assert objects_of(node.client(**ROOT_KEY), COMPRESSED) == THEN
+
+
+@pytest.mark.slow
+def test_old_snapshots_are_locked_and_old_objects_raise_the_alarm(start: Start, tmp_path: Path) -> None:
+    node = setups.coded_node(tmp_path)
+    start(node)
+    node.wait_until_ready()
+
+    def listed() -> Any:
+        return node.ask("snapshot-list", bucket=PLAIN)["buckets"][0]["snapshots"]
+
+    def lock() -> bool:
+        return TODAY.run("snapshot", "lock", PLAIN, SNAPSHOT, "1d", "--yes", data=node.data).returncode == 0
+
+    eventually(lock, 60, "the node has announced its software, and locks the snapshot")
+    node.ask("snapshot-schedule", bucket=PLAIN, daily=2, daily_lock_seconds=86400)
+    eventually(lambda: len(listed()) > 1, 60, "the schedule has taken a snapshot")
+    root = node.client(**ROOT_KEY)
+    for key in NOW:
+        root.delete_object(Bucket=PLAIN, Key=key)
+    node.stop()
+    start(node)
+    node.wait_until_ready()
+    old, scheduled = listed()[:2]
+    assert old["locked_until"] and scheduled["locked_until"] and scheduled["is_held"]
+    for each, objects in ((old, THEN), (scheduled, NOW)):
+        refused = TODAY.run("snapshot", "delete", PLAIN, each["name"], "--yes", data=node.data)
+        assert refused.returncode and "is locked until" in refused.stderr
+        assert objects_of(root, each["read_as"]) == objects
 
 
 @pytest.mark.slow
