@@ -160,7 +160,7 @@ class Snapshots:
         assert node.node is not None, "a node that serves is alive"
         index, request, found = node.node.changed_keys, calls.DiffSnapshots(BUCKET, name, to, limit=PAGE_KEYS), []
         while True:
-            page = await diff_snapshots(services.ports, index, request)
+            page = await diff_snapshots(services.ports, services.vault, index, request)
             found += [each.key for each in page.changes]
             if not page.after:
                 break

@@ -5,21 +5,17 @@ encrypted, because it may name a bucket or a key that the caller may not list.
 Source: docs/decisions/0126-searches-scan-the-registry.md.
 """
 
-import base64
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Final, NamedTuple, TypeVar
 
-import msgspec
 import trio
-from blake3 import blake3
-from cryptography.exceptions import InvalidTag
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.buckets.sealed_cursors import SealedCursors
 from mys3d.admin.buckets.visibility import Listable, Place
 from mys3d.auth import authors, needs
-from mys3d.auth.vault import NONCE_BYTES, Vault
+from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
 from mys3d.model.authors import Author
@@ -37,15 +33,12 @@ T = TypeVar("T")
 Visit = Callable[[Place, Listable, bytes], Awaitable[bytes | None]]
 
 _calls: Final = per_run(lambda: trio.Semaphore(limits.searches_max))
-_CONTEXT: Final = "mys3d cursor of a search"
-_PADDED_BYTES: Final = 256  # the length of a cursor is a multiple of this, and says little about that of a key
 _BUCKETS_AT_ONCE: Final = 32
 
 
 class _Cursor(NamedTuple):
     bucket: str = ""  # the name of the bucket in which the last call ended
     after: bytes | None = None  # the name of its last row; None: that bucket is finished
-    padding: bytes = b""
 
 
 class Scan:
@@ -55,7 +48,8 @@ class Scan:
         self, ports: Ports, vault: Vault, caller: Author | None, request: calls.FindObjects | calls.MeasureFolders
     ) -> None:
         self._ports: Final = ports
-        self._vault: Final = vault
+        subject = (calls.call_of(request).name, request.bucket, request.prefix)
+        self._cursors: Final = SealedCursors(vault, ports.entropy, _Cursor, subject)
         self._caller: Final = caller
         self._request: Final = request
         self._until = 0.0
@@ -70,7 +64,7 @@ class Scan:
 
     async def run(self, visit: Visit) -> str:
         """Return the next cursor. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), S3Error, Unavailable."""
-        cursor = self._opened(self._request.after) if self._request.after else _Cursor()
+        cursor = self._cursors.open(self._request.after) if self._request.after else _Cursor()
         try:
             with trio.fail_after(limits.work_wait_seconds):
                 await _calls().acquire()
@@ -82,7 +76,7 @@ class Scan:
             end = await (self._in_one(cursor, visit) if self._request.bucket else self._in_all(cursor, visit))
         finally:
             _calls().release()
-        return "" if end is None else self._sealed(end)
+        return "" if end is None else self._cursors.seal(end)
 
     async def step(
         self,
@@ -145,24 +139,3 @@ class Scan:
                 if after is not None or self.is_over:
                     return cursor
         return None
-
-    def _sealed(self, cursor: _Cursor) -> str:
-        missing = -(len(cursor.bucket) + len(cursor.after or b"")) % _PADDED_BYTES
-        nonce, data = self._ports.entropy.token(NONCE_BYTES), cursor._replace(padding=bytes(missing))
-        sealed = self._cipher().encrypt(nonce, msgspec.msgpack.encode(data), self._subject())
-        return base64.urlsafe_b64encode(nonce + sealed).decode()
-
-    def _opened(self, text: str) -> _Cursor:
-        try:
-            data = base64.urlsafe_b64decode(text)
-            opened = self._cipher().decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], self._subject())
-        except (ValueError, InvalidTag) as error:
-            raise Rejected(Reason.INVALID_COMMAND, Message("buckets.foreign-search")) from error
-        return msgspec.msgpack.decode(opened, type=_Cursor)
-
-    def _cipher(self) -> AESGCM:
-        return AESGCM(blake3(self._vault.keys[1], derive_key_context=_CONTEXT).digest())
-
-    def _subject(self) -> bytes:
-        request = self._request
-        return msgspec.msgpack.encode((calls.call_of(request).name, request.bucket, request.prefix))

@@ -11,16 +11,16 @@ from heapq import nsmallest
 from itertools import chain, repeat
 from math import inf
 
-import msgspec
-
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.buckets.contents import bucket_of, decode_cursor, encode_cursor
+from mys3d.admin.buckets.contents import bucket_of
+from mys3d.admin.buckets.sealed_cursors import SealedCursors
 from mys3d.admin.buckets.snapshots import snapshot_of
 from mys3d.admin.buckets.visibility import Listable, Place
 from mys3d.admin.calls.snapshot_diffs import ComparedObject, DiffPage, ObjectChange
 from mys3d.admin.handlers import handles
 from mys3d.auth import authors, needs
+from mys3d.auth.vault import Vault
 from mys3d.duties.buckets.changed_keys import ChangedKeys
 from mys3d.errors import Reason, Rejected
 from mys3d.model.authors import Author
@@ -35,13 +35,9 @@ from mys3d.runtime.background import in_background
 from mys3d.runtime.threads import in_turn
 
 
-class _Cursor(msgspec.Struct, array_like=True):
-    key: str  # the next one
-
-
 @handles(calls.DiffSnapshots)
 async def diff_snapshots(
-    ports: Ports, changed_keys: ChangedKeys, request: calls.DiffSnapshots, caller: Author | None = None
+    ports: Ports, vault: Vault, changed_keys: ChangedKeys, request: calls.DiffSnapshots, caller: Author | None = None
 ) -> DiffPage:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT, INVALID_COMMAND), S3Error AccessDenied, Unavailable."""
     await ports.registry.barrier()
@@ -50,25 +46,25 @@ async def diff_snapshots(
     names = (request.name, request.to) if request.to else (request.name,)
     compared = [snapshot_of(ports.registry.view(), bucket, name) for name in names]
     sides = Sides(bucket.id, compared[0].id, compared[1].id if request.to else None, request.prefix)
-    about = f"{sides.first} {sides.second} {sides.prefix}"
-    cursor = decode_cursor(request.after, _Cursor, bucket, about).key if request.after else ""
-    page = _Page(ports, sides, compared, request.limit, cursor)
-    candidates = await _candidates(changed_keys, sides, cursor)
-    await (page.scan(changed_keys) if candidates is None else page.look_up(candidates))
-    after = "" if page.cursor is None else encode_cursor(_Cursor(page.cursor), bucket, about)
+    cursors = SealedCursors(vault, ports.entropy, str, (calls.call_of(request).name, *sides))
+    cursor = cursors.open(request.after) if request.after else ""
     listable = Listable(ports, caller, Place(bucket.name, bucket, request.prefix))
     await listable.look()  # a policy may deny the listing of some folders below the prefix
-    shown = [each for each in page.changes if await listable.has(each.key[: each.key.rfind("/") + 1])]
-    return DiffPage([_described(change) for change in shown], after)
+    page = _Page(ports, sides, compared, listable, request.limit, cursor)
+    candidates = await _candidates(changed_keys, sides, cursor)
+    await (page.scan(changed_keys) if candidates is None else page.look_up(candidates))
+    after = "" if page.cursor is None else cursors.seal(page.cursor)
+    return DiffPage([_described(change) for change in page.changes], after)
 
 
 @dataclass(slots=True)
 class _Page:
-    """Collects the changes of one call."""
+    """Collects the changes of one call. Those that the caller may not list do not count towards its limit."""
 
     ports: Ports
     sides: Sides
     compared: Sequence[Snapshot]
+    listable: Listable
     changes_max: int
     cursor: str | None  # the next key; None: all are done
     changes: list[Change] = field(default_factory=list)
@@ -120,7 +116,7 @@ class _Page:
 
         async with in_background() as pacer:
             step = await self.ports.registry.scan(checked)
-        self.changes += step.changes
+        self.changes += [each for each in step.changes if await self.listable.has(each.key[: each.key.rfind("/") + 1])]
         self.cursor = step.cursor
         return step
 

@@ -1,13 +1,11 @@
 """The call that compares snapshots. Its results are checked together with the index."""
 
 from itertools import count
-from types import SimpleNamespace
 
 import pytest
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.buckets.snapshot_diffs import diff_snapshots
 from mys3d.errors import Reason, Rejected
 from mys3d.registry.commands import CreateSnapshot
 from tests.duties.buckets.test_changed_keys import Node
@@ -32,8 +30,8 @@ async def test_a_scan_ends_its_page_when_its_time_is_over(autojump_clock, monkey
     node.done(CreateSnapshot(bucket, "s"))
     node.put(bucket, "f")
     node.start()
-    ports = SimpleNamespace(registry=node, clock=SimpleNamespace(monotonic=count(step=0.6).__next__))
-    pages = [await diff_snapshots(ports, node.changed_keys, calls.DiffSnapshots("photos", "s"))]
+    monotonic = count(step=0.6).__next__
+    pages = [await node.diff_page(calls.DiffSnapshots("photos", "s"), monotonic)]
     while after := pages[-1].after:
-        pages.append(await diff_snapshots(ports, node.changed_keys, calls.DiffSnapshots("photos", "s", after=after)))
+        pages.append(await node.diff_page(calls.DiffSnapshots("photos", "s", after=after), monotonic))
     assert [[each.key for each in page.changes] for page in pages] == [[], [], ["f"]]

@@ -94,3 +94,14 @@ async def test_metadata_behind_a_key_of_the_client_is_not_searched(visitor: Visi
     await secure.s3("PUT", "pictures", "sealed", headers=DESCRIBED | sealing, body=b"12345")
     assert await keys(visitor, metadata=("by",)) == []
     assert await keys(visitor, tags=("project",), bytes_max=5) == ["sealed"]
+
+
+@pytest.mark.parametrize("prefix", ["", "s"])
+async def test_a_denied_folder_is_in_no_page_or_cursor_of_a_diff(root: Any, visitor: Visitor, prefix: str) -> None:
+    await visitor.ask(calls.CreateSnapshot("pictures", "monday"))
+    await put(visitor, "sea", "secret/1", "secret/2", "secret/3", "sun")
+    allowed = (statement("Allow", action, "*") for action in ("s3:ListBucket", "mys3d:*Snapshot*"))
+    ann = await user(root, visitor, *allowed, statement("Deny", "s3:List*", BUCKET, SECRET))
+    found = await pages(ann, calls.DiffSnapshots("pictures", "monday", prefix=prefix, limit=1))
+    assert not any(b"secret" in base64.urlsafe_b64decode(page.after) for page in found)
+    assert [[each.key for each in page.changes] for page in found] == [["sea"], ["sun"]]

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.buckets.snapshot_diffs import diff_snapshots
+from mys3d.auth.vault import Vault
 from mys3d.duties.buckets.changed_keys import ChangedKeys
 from mys3d.ports import AppliedEntry
 from mys3d.registry import commands, listing, restore_plans, restores, snapshots
@@ -20,6 +21,7 @@ from mys3d.registry.snapshot_diffs import Sides
 from tests.registry import conftest as builders
 from tests.registry import test_snapshots as histories
 from tests.registry.test_appends import appending
+from tests.world import FakeEntropy
 
 
 class Node(builders.Machine):
@@ -65,11 +67,14 @@ class Node(builders.Machine):
         self.after_scan()
         return result
 
+    async def diff_page(self, request, monotonic=float):
+        ports = SimpleNamespace(registry=self, clock=SimpleNamespace(monotonic=monotonic), entropy=FakeEntropy(1))
+        return await diff_snapshots(ports, Vault(bytes(32)), self.changed_keys, request)
+
     async def diff(self, name, to="", prefix="", limit=1000):
-        ports = SimpleNamespace(registry=self, clock=SimpleNamespace(monotonic=float))
         request, found = calls.DiffSnapshots("photos", name, to, prefix, limit), []
         while True:
-            page = await diff_snapshots(ports, self.changed_keys, request)
+            page = await self.diff_page(request)
             assert len(page.changes) <= limit
             found += [(each.key, each.change) for each in page.changes]
             if not page.after:
