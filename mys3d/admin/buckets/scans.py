@@ -13,7 +13,7 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.buckets.sealed_cursors import SealedCursors
-from mys3d.admin.buckets.visibility import Listable, Place
+from mys3d.admin.buckets.visibility import Listable, Place, check_snapshots_readable
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
@@ -118,7 +118,7 @@ class Scan:
         if bucket is not None and address is None:
             return Place(name, bucket, prefix)
         if bucket is not None and address is not None:
-            await authors.check(self._ports, self._caller, [needs.to_read_snapshots(bucket)])
+            await check_snapshots_readable(self._ports, self._caller, bucket)
             snapshot = snapshot_at(self._ports.registry.view(), bucket.id, address)
             if snapshot is not None:
                 return Place(name, bucket, prefix, snapshot)

@@ -15,7 +15,8 @@ from mys3d.admin import calls
 from mys3d.auth import authors, needs
 from mys3d.auth.descriptions import May
 from mys3d.auth.needs import Need
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.objects import Version
@@ -82,6 +83,13 @@ class Listable:
 async def may_list_trash(ports: Ports, caller: Author | None, bucket: Bucket) -> bool:
     action = calls.right_to(calls.ListTrash)
     return await _has(ports, caller, Need(action, admin_resource(action, bucket.name)))
+
+
+async def check_snapshots_readable(ports: Ports, caller: Author | None, bucket: Bucket) -> None:
+    """Raises S3Error AccessDenied. It does not name the bucket, of which the caller may have given only the id."""
+    need = needs.to_read_snapshots(bucket)
+    if not await _has(ports, caller, need):
+        raise S3Error("AccessDenied", Message("s3.snapshot-permission", name=need.action))
 
 
 def may_with(ports: Ports, caller: Author | None, place: Place, key: str, version: Version) -> May:

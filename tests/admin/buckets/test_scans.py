@@ -64,3 +64,11 @@ async def test_a_search_that_waits_too_long_is_refused_and_a_cancelled_one_frees
             await keys(visitor)
         nursery.cancel_scope.cancel()
     assert await keys(visitor) == []
+
+
+async def test_a_refusal_does_not_name_the_bucket_behind_the_id_of_a_snapshot(root: Any, visitor: Visitor) -> None:
+    bucket = visitor.bucket("pictures")
+    assert bucket is not None
+    with pytest.raises(S3Error, match="ReadSnapshot") as refusal:
+        await keys(await user(root, visitor), f"{BUCKET_PREFIX}{bucket.id}-1")
+    assert "pictures" not in str(refusal.value)
