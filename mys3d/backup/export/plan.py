@@ -255,16 +255,19 @@ def _item(bucket: str, key: bytes, version: bytes, is_current: int) -> Item:
 
 
 def _snapshot_views(rows: Reader, ids: dict[str, BucketId], selection: Selection) -> dict[str, Reader]:
-    """The selected buckets as their snapshot shows them. Empty: no snapshot is selected. Raises NoSuchSnapshot."""
+    """All buckets that have the selected snapshot, as it shows them. Empty: none is selected. Raises NoSuchSnapshot.
+
+    Buckets that are not selected are among them, because an earlier run may have exported those.
+    """
     name, views = selection.snapshot, dict[str, Reader]()
     if name is None:
         return views
     if fault := fault_of_name(name):
         raise NoSuchSnapshot(f"{fault}, found {name!r}")
-    for bucket in selection.buckets or ids:
+    for bucket in ids:
         if (snapshot := snapshots.find(rows, ids[bucket], name)) is not None:
             views[bucket] = SnapshotView(rows, ids[bucket], snapshot.id)
-        elif selection.buckets:
+        elif bucket in selection.buckets:
             newest = [each.name for each in snapshots.of_bucket(rows, ids[bucket])[-_SNAPSHOTS_NAMED_MAX:]]
             found = f"its newest: {', '.join(newest)}" if newest else "it has none"
             raise NoSuchSnapshot(f"{bucket} has no snapshot {name} in the source; {found}")

@@ -142,7 +142,7 @@ def _explaining(root: Path) -> Iterator[None]:
     except (cluster.NoNode, NoSuchBucket, NoSuchSnapshot) as error:
         raise Failure(str(error), code=Exit.NOT_FOUND) from error
     except OtherExport as error:
-        hint = "choose an empty directory, or continue from the same source: for a backup, --backup NAME"
+        hint = "choose an empty directory, or continue from the same source, with its --backup NAME and --snapshot NAME"
         raise Failure(f"{root} holds another export: {error}", hint, Exit.REFUSED) from error
     except destination.Busy as error:
         raise Failure(str(error), "wait until it has ended", Exit.REFUSED) from error

@@ -90,3 +90,17 @@ def test_a_snapshot_selects_the_objects_of_its_moment_in_the_buckets_that_have_i
     for buckets, name, why in (((), "", "1 to 40"), ((), "sunday", "no bucket"), (("other",), "monday", "has none")):
         with pytest.raises(NoSuchSnapshot, match=why):
             stored.planned(Selection(buckets, snapshot=name))
+
+
+def test_a_snapshot_is_exported_bucket_by_bucket_and_not_mixed_with_the_present(stored: Stored, tmp_path: Path) -> None:
+    stored.rows[keys.bucket_name(BucketId(8))] = encode(BucketNameRow(FORMAT, BucketName("other")))
+    snapshot = Snapshot(FORMAT, SnapshotId(stored.put("k", b"first").id + 1), "monday", Instant(0))
+    for bucket in (BUCKET_ID, BucketId(8)):
+        stored.rows[keys.snapshot(bucket, "monday")] = encode(snapshot)
+    stored.rows[keys.saved(keys.name(BUCKET_ID, "k"), snapshot.id)] = stored.rows[keys.live(BUCKET_ID, "k")]
+    stored.put("k", b"second")
+    stored.export(tmp_path, Selection(("photos",), snapshot="monday"))
+    stored.export(tmp_path, Selection(("other",), snapshot="monday"))
+    assert (tmp_path / "photos/k").read_bytes() == b"first"
+    with pytest.raises(OtherExport):
+        stored.export(tmp_path)
