@@ -14,7 +14,7 @@ from mys3d.s3.table import TABLE, Row, XmlBody
 from mys3d.s3.xml import XSI_NAMESPACE
 
 assert dispatch.FAMILIES  # importing it fills the table
-ROWS = [row for row in TABLE.values() if row.payload is not None and isinstance(row.payload.place, XmlBody)]
+ROWS = [row for _, row in sorted(TABLE.items()) if row.payload is not None and isinstance(row.payload.place, XmlBody)]
 WIDE = "\U0001f600"  # of a text that holds one such character each takes four bytes
 
 

@@ -23,7 +23,7 @@ BEYOND = {
     (Query, "metadata"),
 }
 OF_MINIO = {"DeleteReplication"}  # elements
-ROWS = [row for row in TABLE.values() if row.name in MODEL.operation_names]  # a form is not in the model
+ROWS = [row for _, row in sorted(TABLE.items()) if row.name in MODEL.operation_names]  # a form is not in the model
 BUILT = {
     "PutBucketEncryption",
     "UpdateObjectEncryption",

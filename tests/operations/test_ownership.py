@@ -11,7 +11,7 @@ from tests.operations.conftest import read_answer
 from tests.operations.test_acls import ANN, BOB, grant, grants_of, policy
 
 assert dispatch, "importing it fills the table"
-OF_BUCKETS = [row for row in TABLE.values() if "{Bucket}" in row.uri and row.name != "CreateBucket"]
+OF_BUCKETS = [row for _, row in sorted(TABLE.items()) if "{Bucket}" in row.uri and row.name != "CreateBucket"]
 
 
 QUERY = {"events": "x", "id": "i", "partNumber": "1", "uploadId": "0" * 48}
