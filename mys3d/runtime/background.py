@@ -13,7 +13,7 @@ import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from itertools import islice
-from typing import Final, TypeVar
+from typing import ClassVar, Final, TypeVar
 
 import trio
 
@@ -28,6 +28,8 @@ _HANDOVER_SECONDS: Final = 1e-6  # a sleep of any length lets a thread that wait
 class Pacer:
     """Paces a thread by the event loop on which it was made."""
 
+    cpu_seconds: ClassVar[float] = 0.0  # of all batches in this process so far
+
     def __init__(self) -> None:
         self._loop_thread: Final = threading.get_ident()
         self._loop_used = 0  # its CPU time at the last look, in nanoseconds
@@ -41,11 +43,12 @@ class Pacer:
         if threading.get_ident() == self._loop_thread:  # a registry in memory has no threads, and no real time
             while True:
                 yield list(islice(items, limits.background_batch_rows_max))
-        count, stop = 1, time.perf_counter() + seconds
+        count, stop, used = 1, time.perf_counter() + seconds, time.thread_time()
         while True:
             began = time.perf_counter()
             yield list(islice(items, count))
-            now = time.perf_counter()
+            now, before, used = time.perf_counter(), used, time.thread_time()
+            Pacer.cpu_seconds += used - before
             if now >= stop:
                 return
             fitting = int(count * limits.background_batch_seconds / max(now - began, _HANDOVER_SECONDS))

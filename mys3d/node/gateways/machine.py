@@ -14,6 +14,7 @@ from blake3 import blake3
 
 from mys3d import limits
 from mys3d.node.gateways.calls import Load
+from mys3d.runtime.background import Pacer
 from mys3d.runtime.caches import growth_bytes
 from mys3d.runtime.cgroups import cgroups, memory_bytes, text_of
 
@@ -34,7 +35,8 @@ class LoadMeter:
 
     def _now(self) -> tuple[float, float, float]:
         found = text_of(Path("/proc/thread-self/schedstat")).split()
-        return time.monotonic(), time.process_time(), int(found[1]) / 1e9 if found else 0.0
+        used = time.process_time() - Pacer.cpu_seconds  # a search yields to requests, and no gateway could share it
+        return time.monotonic(), used, int(found[1]) / 1e9 if found else 0.0
 
 
 class Machine:
