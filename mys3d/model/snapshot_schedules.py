@@ -82,6 +82,10 @@ class Locks(msgspec.Struct, frozen=True):
         seconds: int = getattr(self, period)
         return seconds
 
+    def too_short(self) -> list[Period]:
+        """The periods whose lock ends before their next snapshot is taken."""
+        return [period for period in Period if 0 < self.of(period) < 3600 * period.hours]
+
 
 class ScheduleSettings(msgspec.Struct, frozen=True):
     """What an operator sets of a schedule."""

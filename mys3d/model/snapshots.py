@@ -14,6 +14,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.names import RESERVED_SUFFIXES, BucketId, BucketName, Instant, parse_bucket_name
 
 SnapshotId = NewType("SnapshotId", int)  # log index of the command that took it
+_MONTHS: Final = re.compile(r"M(?![A-Za-z])")
 _NAMED_MAX: Final = 3  # snapshots in one line of a report
 _NAME: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*")
 BUCKET_PREFIX: Final = "sthree-"  # S3 reserves it, and no release has ever allowed it in the name of a bucket
@@ -31,6 +32,12 @@ class Snapshot(msgspec.Struct, frozen=True, array_like=True):
     bytes_count: int | None = None  # of these objects; None: not known, because the bucket had older versions
     schedule: str = ""  # the period whose schedule took it, and will delete it; empty: it stays until it is deleted
     locked_until: int = 0  # before this time of the registry's clock nothing deletes it; 0: it was never locked
+
+
+def fault_of_lock_unit(text: str) -> str:
+    """Why the text of a lock is ambiguous; empty: it is not. Other durations read `1M` as one minute."""
+    fault = f"M could mean months or minutes, so write the lock in days, such as 30d; found {text!r}"
+    return fault if _MONTHS.search(text) else ""
 
 
 def fault_of_lock(seconds: int) -> str:

@@ -50,6 +50,8 @@ async def test_a_name_that_is_wrong_reserved_or_taken_is_refused_at_its_field(ro
 async def test_locks_are_confirmed_and_a_weakening_is_shown_until_it_is_cancelled(root: Any, visitor: Any) -> None:
     form = {"name": "pictures", "daily": "3", "lock_daily": "2 d", "alarm": ""}
     assert "no one can delete" in (await root.post("schedule-snapshots", **form)).text
+    assert "lock in days" in (await root.post("schedule-snapshots", **form | {"lock_daily": "6M"})).text
+    assert "ends before the next" in (await root.post("schedule-snapshots", **form | {"lock_daily": "6 min"})).text
     await root.post("schedule-snapshots", **form, confirmed="yes")
     await root.post("schedule-snapshots", **form | {"lock_daily": ""})
     assert "The schedule was weakened" in (await root.get("snapshots?name=pictures")).text
@@ -60,6 +62,7 @@ async def test_locks_are_confirmed_and_a_weakening_is_shown_until_it_is_cancelle
     await root.post("lock-snapshot", name="pictures", snapshot="s", lock="1 d", confirmed="yes")
     page = (await root.get("snapshots?name=pictures")).text
     assert ("Locked until" in page, "alarm at 65 %" in page, "weakened" in page) == (True, True, False)
+    assert "Daily lock: 2 d" in page
 
 
 async def test_every_way_to_lock_needs_the_permission(visitor: Any) -> None:

@@ -21,6 +21,7 @@ from mys3d.messages.units import parse_span
 from mys3d.model.access import ReadyMade
 from mys3d.model.names import BucketName, parse_bucket_name
 from mys3d.model.snapshot_schedules import Locks, Period, Retention, ScheduleSettings
+from mys3d.model.snapshots import fault_of_lock_unit
 from mys3d.policy.language import VERSIONS, PolicyFault
 from mys3d.policy.minio import check_for_bucket, parse_policy
 from mys3d.policy.ready_made import ACTIONS
@@ -270,6 +271,9 @@ def _schedule(value: Any) -> ScheduleSettings:
     periods = [period for period in Period if retention.of(period)]
     is_right = isinstance(given, dict) and all(name in periods and isinstance(given[name], str) for name in given)
     _expect(is_right, Message("declared.snapshot-locks"))
+    for text in given.values():
+        if fault := fault_of_lock_unit(text):
+            raise ValueError(fault)
     locks = Locks(**{name: parse_span(text) for name, text in given.items()})
     alarm = value.get("alarm", limits.mass_change_percent if locks.longest else 0)
     _expect(type(alarm) is int and 0 <= alarm <= (100 if periods else 0), Message("declared.snapshot-alarm"))

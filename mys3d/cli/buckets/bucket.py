@@ -180,7 +180,8 @@ def _empty(
     contents = _counted(access, name, prefix)
     lines = [_sentence(contents)]
     if contents.has_snapshots:
-        fate = "are deleted with it, for good" if with_bucket else "stay, and keep the space of their objects"
+        deleted = "are deleted with it, for good; if any is locked or held, nothing is deleted"
+        fate = deleted if with_bucket else "stay, and keep the space of their objects"
         lines.append(f"{name} has snapshots, which {fate}")
     if dry_run:
         echo_result(_counts(contents), as_json, *lines)

@@ -70,11 +70,20 @@ def find(data: str | None, as_json: bool, place: str, limit: int | None, **given
         limit=min(limit or limits.search_results_max, limits.search_results_max),
         with_details=as_json,
     )
+    _check_bounds(request)
     with closing(_with_progress(admin_access(data), request)) as found:
         if order is Order.KEY:
             _print_as_found(found, limit, as_json)
         else:
             _print(_sorted(found, order, limit), as_json)
+
+
+def _check_bounds(request: calls.FindObjects) -> None:
+    """An empty result would look as if there were no such objects."""
+    if request.bytes_min is not None and request.bytes_max is not None and request.bytes_min > request.bytes_max:
+        raise Failure("--min-size is larger than --max-size", "mys3d find --help", Exit.USAGE)
+    if request.since is not None and request.before is not None and request.since > request.before:
+        raise Failure("--since is later than --before", "mys3d find --help", Exit.USAGE)
 
 
 def _bytes(text: str | None) -> int | None:

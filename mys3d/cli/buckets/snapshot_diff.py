@@ -14,6 +14,7 @@ from mys3d.cli.configuration import admin_access
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_of
 from mys3d.cli.pager import pages
+from mys3d.errors import Reason
 from mys3d.model.snapshots import fault_of_name
 
 
@@ -33,8 +34,13 @@ def snapshot_diff(prefix: str, data: str | None, as_json: bool, bucket: str, nam
         if fault := fault_of_name(each):
             raise Failure(f"{fault}, found {each!r}", f"mys3d snapshot list {bucket}", Exit.USAGE)
     counts = Counter[str]()
-    for page in pages(admin_access(data), calls.DiffSnapshots(bucket, name, to or "", prefix)):
-        echo(*(json_of(each) if as_json else f"{each.change:7}  {each.key}" for each in page.changes))
-        counts.update(each.change for each in page.changes)
+    try:
+        for page in pages(admin_access(data), calls.DiffSnapshots(bucket, name, to or "", prefix)):
+            echo(*(json_of(each) if as_json else f"{each.change:7}  {each.key}" for each in page.changes))
+            counts.update(each.change for each in page.changes)
+    except Failure as failure:
+        if failure.reason != Reason.NO_SUCH_SNAPSHOT:
+            raise
+        raise Failure(failure.message, f"mys3d snapshot list {bucket}", Exit.NOT_FOUND) from failure
     if not as_json:
         echo(", ".join(f"{counts[kind]:,} {kind}" for kind in ("added", "changed", "deleted")), err=True)

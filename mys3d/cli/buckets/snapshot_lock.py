@@ -17,11 +17,13 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_of, json_option
 from mys3d.cli.times import local_time
 from mys3d.messages.units import parse_span
-from mys3d.model.snapshots import fault_of_lock
+from mys3d.model.snapshots import fault_of_lock, fault_of_lock_unit
 
 
 def lock_seconds(text: str) -> int:
     """Ends the command if the text is no duration, or too long a one."""
+    if fault := fault_of_lock_unit(text):
+        raise Failure(fault, code=Exit.USAGE)
     try:
         seconds = parse_span(text)
     except ValueError as error:

@@ -16,7 +16,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_of, json_option
 from mys3d.cli.times import local_time
 from mys3d.messages.units import counted, exact_span
-from mys3d.model.snapshot_schedules import Period
+from mys3d.model.snapshot_schedules import Locks, Period
 
 _KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
 _ALARM: Final = (
@@ -61,6 +61,8 @@ def snapshot_schedule(off: bool, yes: bool, data: str | None, as_json: bool, buc
     (before,) = call(access, calls.ListSnapshots(bucket)).buckets
     if fault := replace(before.schedule, **counts).fault():
         raise Failure(fault, code=Exit.USAGE)
+    for period in Locks(**{period.value: seconds for period, seconds in locks.items()}).too_short():
+        echo(f"warning: the lock of each {period} snapshot ends before the next one is taken", err=True)
     _confirm(before, counts, locks, yes)
     request = calls.ScheduleSnapshots(bucket, **counts, **fields)
     after = before if request == calls.ScheduleSnapshots(bucket) else call(access, request)
@@ -78,7 +80,7 @@ def schedule_lines(own: calls.BucketSnapshots) -> list[str]:
         lines.append(f"from {due} it " + (f"keeps {settings}{zone}" if settings.retention.total else "is off"))
     if own.alarm is not None:
         lines.append(f"the alarm for mass changes was raised {local_time(own.alarm.raised_at)}")
-    elif own.alarm_percent:
+    if own.alarm_percent:
         lines.append(f"{own.changed_percent} % was deleted or overwritten since the last snapshots")
     return [f"{own.bucket}: {line}" for line in lines]
 

@@ -16,8 +16,8 @@ from mys3d.console.frame.durations import exact_duration, parse_duration
 from mys3d.console.frame.forms import FieldError
 from mys3d.console.frame.visit import Visit, page
 from mys3d.errors import Reason, Rejected
-from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
-from mys3d.model.snapshots import fault_of_lock, fault_of_name
+from mys3d.model.snapshot_schedules import Locks, Period, Retention, fault_of_manual_name
+from mys3d.model.snapshots import fault_of_lock, fault_of_lock_unit, fault_of_name
 from mys3d.policy.decide import READ_SNAPSHOT
 
 
@@ -73,8 +73,11 @@ async def lock(visit: Visit) -> Response:
 
 def _lock_in(visit: Visit, field: str) -> int:
     """The seconds in a field; 0: it is empty. Raises FieldError."""
+    text = visit.given.get(field, "").strip() or "0"
+    if fault_of_lock_unit(text):
+        raise FieldError(field, visit.t("M could mean months or minutes. Write the lock in days, such as 30 d."))
     try:
-        seconds = -(-parse_duration(visit.given.get(field, "").strip() or "0") // 1000)
+        seconds = -(-parse_duration(text) // 1000)
     except ValueError as error:
         raise FieldError(field, _lock_rule(visit)) from error
     if fault_of_lock(seconds):
@@ -158,7 +161,9 @@ def _confirm_schedule(visit: Visit, listed: BucketSnapshots, wanted: Retention, 
     fewer = () if listed.locks.longest else _effects_of_fewer(visit, listed, wanted)
     if any(seconds > listed.locks.of(period) for period, seconds in zip(Period, locks, strict=True)):
         delay = visit.t("Weakening the schedule or turning it off will take as long as its longest lock.")
-        _confirm_lock(visit, visit.t("Lock the scheduled snapshots?"), max(locks), delay, *fewer)
+        gap = visit.t("A lock ends before the next snapshot of its series is taken.")
+        short = [gap] if Locks(*locks).too_short() else []
+        _confirm_lock(visit, visit.t("Lock the scheduled snapshots?"), max(locks), delay, *short, *fewer)
     elif fewer:
         visit.confirm(visit.t("Keep fewer snapshots?"), *fewer, button=visit.t("Save and delete"))
 

@@ -307,7 +307,7 @@ async def test_a_declared_schedule_has_locks_and_an_alarm(node: Node) -> None:
     def document(**more: object) -> Any:
         return {"buckets": {"new": {"snapshots": {"daily": 7, **more}}}}
 
-    for lock in ("7d", {"hourly": "1h"}, {"daily": 7}, {"daily": "300d"}, {"daily": "soon"}):
+    for lock in ("7d", {"hourly": "1h"}, {"daily": 7}, {"daily": "300d"}, {"daily": "soon"}, {"daily": "6M"}):
         assert (await apply(node, document(lock=lock))).faults[0].path == ("buckets", "new", "snapshots")
     assert (await apply(node, document(alarm=101))).faults
     await apply(node, document(lock={"daily": "14d"}))

@@ -4,6 +4,7 @@ import json
 from typing import Any
 
 from mys3d import limits
+from mys3d.cli.failure import Exit
 from tests.cli.buckets.test_bucket import answering
 
 __all__ = ["answering"]
@@ -20,9 +21,9 @@ def paths(result: Any) -> list[str]:
 
 def test_the_largest_are_those_of_all_calls(mys3d: Any, answering: Any) -> None:
     sent = answering(page("more", a=5, b=3), page(c=9, d=4))
-    given = ("--tag", "k=v", "--min-size", "1KB", "--max-size", "0", "--since", "1970-01-02T00:00Z", "--name", "*.a")
+    given = ("--tag", "k=v", "--min-size", "0", "--max-size", "1KB", "--since", "1970-01-02T00:00Z", "--name", "*.a")
     assert paths(mys3d("find", "s3://b/x/", "--sort", "size", "--limit", "2", *given)) == ["b/c", "b/a"]
-    wanted = {"bucket": "b", "prefix": "x/", "name": "*.a", "bytes_min": 1000, "bytes_max": 0, "since": 86_400_000}
+    wanted = {"bucket": "b", "prefix": "x/", "name": "*.a", "bytes_min": 0, "bytes_max": 1000, "since": 86_400_000}
     assert sent[1][1] == wanted | {"tags": ("k=v",), "order": "largest", "limit": 2, "after": "more"}
 
 
@@ -43,6 +44,8 @@ def test_a_search_ends_at_its_limit_and_names_stay_text(mys3d: Any, answering: A
     assert [json.loads(line)["key"] for line in lines] == ["a\x1b[2J\n", "b"]
     assert "expected a size" in mys3d("find", "--min-size", "much").stderr
     assert "needs --sort" in mys3d("find", "--reverse").stderr
+    for bounds in (("--min-size", "1k", "--max-size", "1KB"), ("--since", "1d", "--before", "7d")):
+        assert mys3d("find", *bounds).exit_code == Exit.USAGE
 
 
 def test_du_adds_subfolders_to_their_parents(mys3d: Any, answering: Any) -> None:

@@ -3,7 +3,11 @@
 import json
 from typing import Any
 
+from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit
+from mys3d.cli.refusals import refused
+from mys3d.errors import Reason
+from mys3d.messages import verbatim
 from tests.cli.buckets.test_bucket import answering
 
 __all__ = ["answering"]
@@ -23,3 +27,11 @@ def test_all_pages_are_printed_with_one_line_for_each_change(mys3d: Any, answeri
 
 def test_an_unset_variable_does_not_mean_the_present(mys3d: Any) -> None:
     assert mys3d("snapshot", "diff", "photos", "first", "").exit_code == Exit.USAGE
+
+
+def test_a_missing_snapshot_has_the_exit_code_of_the_other_commands(mys3d: Any, monkeypatch: Any) -> None:
+    def refuse(*_: object) -> None:
+        raise refused(Reason.NO_SUCH_SNAPSHOT.value, verbatim("there is no snapshot first"))
+
+    monkeypatch.setattr(admin_client, "ask_any", refuse)
+    assert mys3d("snapshot", "diff", "photos", "first").exit_code == Exit.NOT_FOUND

@@ -13,7 +13,7 @@ RAISED = {"buckets": [OWN | {"snapshots": [LOCKED], "alarm": {"id": 9, "raised_a
 
 def test_a_lock_is_confirmed_bounded_and_never_shortened(mys3d: Any, answering: Any) -> None:
     sent = answering(PAGE, LOCKED, LOCKED, RAISED)
-    for duration in ("3000d", "30", "0d"):
+    for duration in ("3000d", "30", "0d", "1M"):
         assert mys3d("snapshot", "create", "photos", "--lock", duration, "--yes").exit_code == Exit.USAGE
     unconfirmed = mys3d("snapshot", "create", "photos", "--lock", "30d")
     assert (unconfirmed.exit_code, "its space cannot be freed" in unconfirmed.stderr, sent) == (Exit.REFUSED, True, [])
@@ -31,3 +31,13 @@ def test_only_the_alarm_that_was_shown_is_released(mys3d: Any, answering: Any) -
     assert mys3d("snapshot", "release", "photos").exit_code == Exit.REFUSED
     assert mys3d("snapshot", "release", "photos", "--yes").stderr == "held: first\n"
     assert sent[-1] == ("/snapshot-release", {"bucket": "photos", "alarm": 9})
+
+
+def test_a_schedule_refuses_months_warns_of_short_locks_and_shows_its_share(mys3d: Any, answering: Any) -> None:
+    own = RAISED["buckets"][0] | {"alarm_percent": 50, "changed_percent": 80}
+    answering(RAISED, own, RAISED, own)
+    schedule = ("snapshot", "schedule", "photos", "--yes", "--daily", "7", "--lock-daily")
+    assert "in days" in mys3d(*schedule, "6M").stderr
+    assert "ends before the next one" in mys3d(*schedule, "23h").stderr
+    result = mys3d(*schedule, "1d")
+    assert ("warning" in result.stderr, "was raised" in result.stdout, "80 %" in result.stdout) == (False, True, True)
