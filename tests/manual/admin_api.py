@@ -114,14 +114,24 @@ def _call(call: Call) -> Iterator[str]:
     effect = _EFFECTS[call.right]
     if call.reads is not None and call.right is not Right.SECRETS:
         effect += ", or only reads, depending on its fields"
-    needs = f"the permission `{right_to(call.record)}`" if call.needs_permission else "only the S3 permissions to list"
-    yield paragraph(f"`{call.method} {API_PATH}/{call.name}` needs {needs}. It {effect}.")
+    yield paragraph(f"`{call.method} {API_PATH}/{call.name}` needs {_needs(call)}. It {effect}.")
+    if call.changes_machines:
+        which = "some of its changes need" if callable(call.changes_machines) else "its changes need"
+        yield paragraph(f"With [locked snapshots](../use/locked-snapshots.md), {which} the cluster key.")
     if call.name == "settings":
         yield f"Each {_SETTINGS} is an optional field. The response has the values of all."
         return
     if fields_of(call.record):
         yield table(["field and option", "type", "meaning"], _fields(call))
     yield from _response(call)
+
+
+def _needs(call: Call) -> str:
+    if call.is_local:
+        return "the cluster key, from the node's own machine"
+    if call.has_bytes:
+        return "the cluster key; every access key is refused, also root's"
+    return f"the permission `{right_to(call.record)}`" if call.needs_permission else "only the S3 permissions to list"
 
 
 def _fields(call: Call) -> Iterator[list[str]]:

@@ -105,9 +105,9 @@ def test_restic(user: User) -> None:
 
 def test_restic_survives_an_attack_with_roots_key(user: User) -> None:
     cluster, root, restic = user.cluster, user.cluster.client(), debian("restic")
-    settings, (protection, recovery) = recipe("restic")[0].splitlines()[0], commands_of(LOCKS_PAGE)[:2]
+    settings, (protection, recovery) = recipe("restic")[0].splitlines()[0], commands_of(LOCKS_PAGE)[1:3]
     user.type(f"{settings}\nrestic init\nrestic backup documents", restic)
-    run_shell(protection.splitlines()[-1], cluster, user.folder)
+    run_shell(protection, cluster, user.folder)
 
     def listed() -> Any:
         return json.loads(cluster.command("snapshot", "list", "backups", "--json").stdout)[0]
@@ -141,8 +141,11 @@ def test_restic_survives_an_attack_with_roots_key(user: User) -> None:
     script = re.sub(r"(?m)^(mys3d snapshot re[^#\n]*)", r"\1 --yes ", recovery).replace(
         "daily-2026-05-01", snapshot["name"]
     )
-    run_shell(script, cluster, user.folder)
-    user.type(f"{settings}\n{check.format('', 'restored')}", restic)
+    printed = run_shell(script.replace("ACCESS_KEY", user.store.access_key), cluster, user.folder)
+    with pytest.raises(ClientError, match="SignatureDoesNotMatch"):
+        user.keys("")
+    secret = next(line.split()[1] for line in printed.splitlines() if line.startswith(user.store.access_key))
+    user.type(f"{settings}\n{check.format('', 'restored')}", restic, AWS_SECRET_ACCESS_KEY=secret)
     for target in ("in-place", "restored"):
         assert contents(user.folder / target / "documents") == contents(user.folder / "documents")
     assert listed()["alarm"] is None
