@@ -65,6 +65,14 @@ async def test_locks_are_confirmed_and_a_weakening_is_shown_until_it_is_cancelle
     assert "Daily lock: 2 d" in page
 
 
+async def test_saving_the_form_keeps_the_locks_of_a_schedule_that_was_turned_off(root: Any, visitor: Any) -> None:
+    await visitor.ask(calls.ScheduleSnapshots("pictures", daily=3, daily_lock_seconds=2 * 86400, alarm_percent=50))
+    assert (await visitor.ask(calls.ScheduleSnapshots("pictures", daily=0))).pending is not None
+    await root.post("schedule-snapshots", name="pictures", daily="3", lock_daily="2 d", alarm="50")
+    (listed,) = (await visitor.ask(calls.ListSnapshots("pictures"))).buckets
+    assert (listed.pending, listed.locks.daily, listed.alarm_percent) == (None, 2 * 86400, 50)
+
+
 async def test_every_way_to_lock_needs_the_permission(visitor: Any) -> None:
     limited = denied(visitor, "mys3d:LockSnapshot")
     for request in (

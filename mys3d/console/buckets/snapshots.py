@@ -147,13 +147,19 @@ async def schedule(visit: Visit) -> Response:
 
 
 async def _protection_in(visit: Visit, wanted: Retention) -> tuple[int | None, int | None, int | None, int | None]:
-    """The three locks and the alarm. None where the form says what the schedule has, which needs no permission."""
+    """The three locks and the alarm. None where the form says what the schedule has, which needs no permission.
+
+    What a pending change would alter is always sent, or the lock that the form shows would still end with that change.
+    """
     if "alarm" not in visit.given or not wanted.total:
         return None, None, None, None
     listed, alarm = await _listed(visit), visit.whole_in("alarm", 0, 100)
     locks = {period: _lock_in(visit, f"lock_{period}") if wanted.of(period) else 0 for period in Period}
-    hourly, daily, weekly = (None if each == listed.locks.of(period) else each for period, each in locks.items())
-    return hourly, daily, weekly, None if alarm == listed.alarm_percent > 0 else alarm
+    later = listed.settings if listed.pending is None else listed.pending.settings
+    hourly, daily, weekly = (
+        None if each == listed.locks.of(period) == later.locks.of(period) else each for period, each in locks.items()
+    )
+    return hourly, daily, weekly, None if alarm == listed.alarm_percent == later.alarm_percent > 0 else alarm
 
 
 def _confirm_schedule(visit: Visit, listed: BucketSnapshots, wanted: Retention, locks: list[int]) -> None:
