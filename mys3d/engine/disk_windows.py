@@ -19,6 +19,7 @@ from mys3d.model.objects import Version
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts, Ports
 from mys3d.ports.downloads import Window
 from mys3d.runtime.caches import disk_window_bytes_max
+from mys3d.runtime.turns import wait_for_turn
 
 NEVER: Final = -1  # from `read_ahead`: the node has no hard disk
 
@@ -118,6 +119,6 @@ async def _ranges(ports: Ports, body: Body, start: int, stop: int) -> list[BlobR
         for count, some in enumerate(cut_body(ports, body, start, stop), 1):
             ranges += some
             if count % limits.read_appends_max == 0:  # a window may span thousands of appends
-                await trio.lowlevel.checkpoint()
+                await wait_for_turn()
         return ranges
     return []

@@ -35,6 +35,7 @@ from mys3d.ports import SPENT, Bytes, GatewayPorts, ObjectPorts, RegistryView
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.turns import wait_for_turn
 
 P = ParamSpec("P")
 Row = TypeVar("Row")
@@ -297,7 +298,7 @@ class Download:
             if is_new and unread.blob.length < limits.read_piece_bytes:
                 self._small_count += 1
                 if self._small_count % limits.read_appends_max == 0:  # cached blobs are read without a pause
-                    await trio.lowlevel.checkpoint()
+                    await wait_for_turn()
             self._present = unread
             pieces = await self._read(unread, size)
             if is_new:
