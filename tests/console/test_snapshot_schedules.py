@@ -66,9 +66,10 @@ async def test_locks_are_confirmed_and_a_weakening_is_shown_until_it_is_cancelle
 
 
 async def test_saving_the_form_keeps_the_locks_of_a_schedule_that_was_turned_off(root: Any, visitor: Any) -> None:
-    await visitor.ask(calls.ScheduleSnapshots("pictures", daily=3, daily_lock_seconds=2 * 86400, alarm_percent=50))
+    zone = {"time_zone": "Europe/Berlin"}
+    await visitor.ask(calls.ScheduleSnapshots("pictures", daily=3, daily_lock_seconds=172800, alarm_percent=50, **zone))
     assert (await visitor.ask(calls.ScheduleSnapshots("pictures", daily=0))).pending is not None
-    await root.post("schedule-snapshots", name="pictures", daily="3", lock_daily="2 d", alarm="50")
+    await root.post("schedule-snapshots", name="pictures", daily="3", lock_daily="2 d", alarm="50", **zone)
     (listed,) = (await visitor.ask(calls.ListSnapshots("pictures"))).buckets
     assert (listed.pending, listed.locks.daily, listed.alarm_percent) == (None, 2 * 86400, 50)
 

@@ -185,7 +185,10 @@ async def schedule_snapshots(
 def _new_zone(reader: Reader, bucket: Bucket, request: calls.ScheduleSnapshots) -> str | None:
     """None: it stays, and older members can apply the command. Raises Rejected INVALID_COMMAND."""
     present = snapshots.SCHEDULE.of(reader, bucket.id)
-    if request.time_zone is None or (request.time_zone or "UTC") == ((present and present.time_zone) or "UTC"):
+    zones = {(present and present.time_zone) or "UTC"}
+    if (pending := pending_of(reader, bucket.id)) is not None:  # its zone would replace the one that was asked for
+        zones.add(pending.settings.time_zone or "UTC")
+    if request.time_zone is None or zones == {request.time_zone or "UTC"}:
         return None
     if wrong := zone_mistake(request.time_zone):
         raise Rejected(Reason.INVALID_COMMAND, wrong.about("time_zone"))
