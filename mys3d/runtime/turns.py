@@ -1,7 +1,7 @@
 """A pause between two slices of long work on the event loop.
 
-Invariant: however many tasks pause here, one round of the event loop resumes one of them. A mere checkpoint would resume
-all, and a short request, which needs about a dozen rounds, would wait for a slice of every such task in each round.
+Invariant: however many tasks pause here, one round of the event loop resumes one of them. A mere checkpoint would
+resume all, and a short request, which needs about a dozen rounds, would wait for a slice of each in every round.
 """
 
 from typing import Final
