@@ -65,13 +65,27 @@ async def test_locks_are_confirmed_and_a_weakening_is_shown_until_it_is_cancelle
     assert "Daily lock: 2 d" in page
 
 
-async def test_saving_the_form_keeps_the_locks_of_a_schedule_that_was_turned_off(root: Any, visitor: Any) -> None:
-    zone = {"time_zone": "Europe/Berlin"}
-    await visitor.ask(calls.ScheduleSnapshots("pictures", daily=3, daily_lock_seconds=172800, alarm_percent=50, **zone))
+@pytest.mark.parametrize(("alarm", "zone"), [(50, "Europe/Berlin"), (0, "")])
+async def test_saving_the_form_keeps_the_settings_of_a_schedule_that_was_turned_off(
+    root: Any, visitor: Any, alarm: int, zone: str
+) -> None:
+    locking = calls.ScheduleSnapshots(
+        "pictures", daily=3, daily_lock_seconds=172800, alarm_percent=alarm, time_zone=zone
+    )
+    before = await visitor.ask(locking)
     assert (await visitor.ask(calls.ScheduleSnapshots("pictures", daily=0))).pending is not None
-    await root.post("schedule-snapshots", name="pictures", daily="3", lock_daily="2 d", alarm="50", **zone)
+    form = {"daily": "3", "lock_daily": "2 d", "alarm": str(alarm or ""), "time_zone": zone}
+    await root.post("schedule-snapshots", name="pictures", **form)
     (listed,) = (await visitor.ask(calls.ListSnapshots("pictures"))).buckets
-    assert (listed.pending, listed.locks.daily, listed.alarm_percent) == (None, 2 * 86400, 50)
+    assert (listed.pending, listed.settings) == (None, before.settings)
+
+
+async def test_cancelling_a_pending_time_zone_may_name_utc(visitor: Any) -> None:
+    await visitor.ask(calls.ScheduleSnapshots("pictures", daily=3, daily_lock_seconds=172800))
+    assert (await visitor.ask(calls.ScheduleSnapshots("pictures", time_zone="Europe/Berlin"))).pending is not None
+    assert (
+        await visitor.ask(calls.ScheduleSnapshots("pictures", time_zone="UTC", cancel_pending=True))
+    ).pending is None
 
 
 async def test_every_way_to_lock_needs_the_permission(visitor: Any) -> None:

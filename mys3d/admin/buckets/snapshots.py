@@ -185,11 +185,11 @@ async def schedule_snapshots(
 def _new_zone(reader: Reader, bucket: Bucket, request: calls.ScheduleSnapshots) -> str | None:
     """None: it stays, and older members can apply the command. Raises Rejected INVALID_COMMAND."""
     present = snapshots.SCHEDULE.of(reader, bucket.id)
-    zones = {(present and present.time_zone) or "UTC"}
-    if (pending := pending_of(reader, bucket.id)) is not None:  # its zone would replace the one that was asked for
-        zones.add(pending.settings.time_zone or "UTC")
-    if request.time_zone is None or zones == {request.time_zone or "UTC"}:
+    zone = "" if present is None else present.time_zone
+    if request.time_zone is None:
         return None
+    if (request.time_zone or "UTC") == (zone or "UTC"):
+        return None if pending_of(reader, bucket.id) is None else zone or None  # a pending change may have another
     if wrong := zone_mistake(request.time_zone):
         raise Rejected(Reason.INVALID_COMMAND, wrong.about("time_zone"))
     if present is None and not (request.hourly or request.daily or request.weekly):

@@ -155,6 +155,8 @@ async def _protection_in(visit: Visit, wanted: Retention) -> tuple[int | None, i
         return None, None, None, None
     listed, alarm = await _listed(visit), visit.whole_in("alarm", 0, 100)
     locks = {period: _lock_in(visit, f"lock_{period}") if wanted.of(period) else 0 for period in Period}
+    if alarm is None and listed.pending is not None:  # an alarm that is off is shown as an empty field
+        alarm = listed.alarm_percent
     later = listed.settings if listed.pending is None else listed.pending.settings
     hourly, daily, weekly = (
         None if each == listed.locks.of(period) == later.locks.of(period) else each for period, each in locks.items()
