@@ -113,7 +113,7 @@ class ScheduleSettings(msgspec.Struct, frozen=True):
 
     @property
     def watched(self) -> list[Period]:
-        """The periods in which the alarm counts. Weeks only if there is no other: prunes rewrite most data in one."""
+        """The periods that the alarm monitors. Weekly counts only by itself, as a week of prunes rewrites most data."""
         periods = [period for period in Period if self.retention.of(period)]
         return [period for period in periods if period is not Period.WEEKLY] or periods
 

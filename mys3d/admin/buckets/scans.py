@@ -85,7 +85,7 @@ class Scan:
         read: Callable[[Iterable[list[Row]]], T],
         tables: Sequence[bytes] = (keys.LIVE,),
     ) -> T:
-        """Run `read` on the next rows, in the time that requests leave."""
+        """Run `read` on the next rows, while the event loop is idle."""
 
         def query(reader: Reader) -> T:
             rows = rows_of(place.rows(reader), place.bucket.id, place.prefix, after, tables)

@@ -1,6 +1,6 @@
 """List what differs between two snapshots of a bucket, or between one and the present.
 
-Invariant: a call takes about a second at most. It works in bounded steps, in the time that requests leave.
+Invariant: a call takes about a second at most. It works in bounded steps, while the event loop is idle.
 A caller without the cluster key learns only what it could list in both sides.
 """
 

@@ -21,7 +21,7 @@ from mys3d.model.snapshots import fault_of_lock, fault_of_lock_unit
 
 
 def lock_seconds(text: str) -> int:
-    """Ends the command if the text is no duration, or too long a one."""
+    """Ends the command if the text is not a duration, or exceeds the longest lock."""
     if fault := fault_of_lock_unit(text):
         raise Failure(fault, code=Exit.USAGE)
     try:
