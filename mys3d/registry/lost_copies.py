@@ -1,7 +1,8 @@
 """Copies at replication targets that may be all that is left of a version that was given up as lost.
 
 Invariant: a link has a row for a key only from the giving up of a version, whose copy an older version would replace,
-until a newer version is sent or the link ends.
+until the link ends or a copy without an id takes its place. A newer copy with an id only covers it: if the target has
+gained versioning, it stays there as the null version.
 LIMIT: a resync begins a new link, which has no such rows. Before level 4 none are written.
 """
 
@@ -20,28 +21,45 @@ KIND: Final = b"l"  # after the link in a key
 class LostCopy(msgspec.Struct, frozen=True, array_like=True):
     format: int
     version: VersionId
+    is_covered: bool = False  # a newer version was sent, and got an id
 
 
 _lost_copy: Final = decoder(LostCopy).decode
 
 
 def is_newer(reader: Reader, link: int, key: ObjectKey, version: VersionId) -> bool:
-    """True when the target holds such a copy of a later version than this one."""
-    row = reader.get(_row_key(link, key))
-    return row is not None and _lost_copy(row).version > version
+    """True when the current object at the target is such a copy of a later version than this one."""
+    found = _find(reader, link, key)
+    return found is not None and found.version > version and not found.is_covered
 
 
-def keep(tx: Transaction, link: int, key: ObjectKey, lost: VersionId) -> None:
+def has_replaced(reader: Reader, link: int, key: ObjectKey, version: VersionId) -> bool:
+    """True when the null version at the target is such a copy of a later version than this one, current or not."""
+    found = _find(reader, link, key)
+    return found is not None and found.version > version
+
+
+def keep(tx: Transaction, link: int, key: ObjectKey, lost: VersionId, *, is_covered: bool) -> None:
     """Protect the copy of this version, unless that of a later one has replaced it."""
-    if members.lowest_level(tx) >= members.LOST_COPIES and not is_newer(tx, link, key, lost):
-        tx.put(_row_key(link, key), encode(LostCopy(FORMAT, lost)))
+    is_gone = has_replaced(tx, link, key, lost) if is_covered else is_newer(tx, link, key, lost)
+    if members.lowest_level(tx) >= members.LOST_COPIES and not is_gone:
+        tx.put(_row_key(link, key), encode(LostCopy(FORMAT, lost, is_covered)))
 
 
-def forget(tx: Transaction, link: int, key: ObjectKey, sent: VersionId) -> None:
-    """End the protection of a copy that is older than the version that was sent."""
-    row = tx.get(place := _row_key(link, key))
-    if row is not None and _lost_copy(row).version < sent:
-        tx.delete(place)
+def note_sent(tx: Transaction, link: int, key: ObjectKey, sent: VersionId, *, has_id: bool) -> None:
+    """Note that the copy of `sent` has covered or replaced a protected one."""
+    found = _find(tx, link, key)
+    if found is None or not (found.is_covered or found.version < sent):
+        return
+    if has_id:
+        tx.put(_row_key(link, key), encode(LostCopy(FORMAT, found.version, is_covered=True)))
+    else:
+        tx.delete(_row_key(link, key))
+
+
+def _find(reader: Reader, link: int, key: ObjectKey) -> LostCopy | None:
+    row = reader.get(_row_key(link, key))
+    return None if row is None else _lost_copy(row)
 
 
 def _row_key(link: int, key: ObjectKey) -> bytes:

@@ -498,7 +498,7 @@ def _record(tx: Transaction, at: Moment, link: Link, job: Job, result: CopyResul
         copy = _enqueue(tx, link, copy, Job(FORMAT, 0, job.key, job.version, at.now, 0))
     if before.remote.state is State.ABSENT:
         if result.remote.state is State.PRESENT:
-            lost_copies.forget(tx, link.id, job.key, job.version)
+            lost_copies.note_sent(tx, link.id, job.key, job.version, has_id=bool(result.remote.version))
         link.copied_count += result.remote.state is State.PRESENT
         link.copied_bytes += job.size if result.remote.state is State.PRESENT else 0
         link.skipped_count += result.remote.state is State.SKIPPED
@@ -559,20 +559,21 @@ class GiveUpVersion(msgspec.Struct, frozen=True, array_like=True, tag="give-up")
                 if (copy := copy_of(tx, link.id, self.key, lost.id)) is not None:
                     _dequeue(tx, link, copy)
                     tx.delete(_copy_key(link.id, self.key, lost.id))
-                    if link.target and self._is_replaceable(tx, link, copy):
-                        lost_copies.keep(tx, link.id, self.key, lost.id)
+                    if link.target:
+                        self._protect(tx, link, copy)
             tx.put(_plan_key(self.bucket), encode(found))
         named, room = NULL_VERSION if lost.is_null else lost.id, bodies.Room(1, limits.version_rows_max)
         return Applied(at.index, versions.remove_version(tx, at, self.bucket, self.key, named, room))
 
-    def _is_replaceable(self, reader: Reader, link: Link, copy: Copy) -> bool:
-        """True when the target has this copy as its current object, and no id keeps it beneath the next one."""
-        known = CAPABILITIES.of(reader, self.bucket, link.target)
+    def _protect(self, tx: Transaction, link: Link, copy: Copy) -> None:
+        """Note a copy that the target may still have, and that no id tells apart from those of older versions."""
+        known = CAPABILITIES.of(tx, self.bucket, link.target)
         if known is not None and (known.is_mys3d or (known.obeys_version_ids and copy.remote.version)):
-            return False
-        newer = neighbours(reader, link.id, self.key, self.version, older=False)
-        is_replaced = any(each.remote.state is State.PRESENT for _, each in newer)
-        return (copy.remote.state is State.PRESENT or copy.is_resent) and not is_replaced
+            return
+        newer = neighbours(tx, link.id, self.key, self.version, older=False)
+        ids = [each.remote.version for _, each in newer if each.remote.state is State.PRESENT]
+        if (copy.remote.state is State.PRESENT or copy.is_resent) and all(ids):
+            lost_copies.keep(tx, link.id, self.key, self.version, is_covered=bool(ids))
 
 
 def check_replication(reader: Reader) -> Iterator[str]:

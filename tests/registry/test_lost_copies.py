@@ -73,6 +73,39 @@ async def test_a_copy_from_before_the_target_kept_versions_is_not_taken_for_an_o
     assert ((await b("GET", "/k")).body, b.entries()[0].version.content.tags) == (b"the lost one", ())
 
 
+@pytest.mark.parametrize("is_covered_first", [False, True])
+async def test_a_copy_that_stays_as_the_null_version_is_not_deleted_for_an_older_one(
+    sites, autojump_clock, is_covered_first
+):
+    a, b = await sites.open("a"), await sites.open("b", is_foreign=True)
+    await a.replicate_to(b, deletes=True)
+    old, _ = await written(sites, a, b"old", b"the lost one")
+    if not is_covered_first:
+        await give_up(a)
+    await b("PUT", "?versioning", tests.sites.VERSIONED)
+    await a.retry()
+    await written(sites, a, b"newer")
+    if is_covered_first:
+        await give_up(a, 1)
+    await a("DELETE", old)
+    await sites.settle(2)
+    assert ([each.version.length for each in b.entries()], await a.reasons()) == ([5, 12], {})
+
+
+async def test_an_older_version_that_has_become_the_null_version_again_is_deleted(sites, autojump_clock):
+    a, b = await sites.open("a"), await sites.open("b", is_foreign=True)
+    await a.replicate_to(b, deletes=True)
+    old, _ = await written(sites, a, b"old", b"the lost one")
+    await give_up(a)
+    await a("DELETE", *await written(sites, a, b"newer"))
+    await sites.settle(2)
+    await b("PUT", "?versioning", tests.sites.VERSIONED)
+    await a.retry()
+    await a("DELETE", old)
+    await sites.settle(2)
+    assert (list(b.entries()), await a.reasons()) == ([], {})
+
+
 @pytest.mark.parametrize("is_replaced_first", [False, True])
 async def test_a_copy_that_a_newer_version_has_replaced_holds_nothing_back(sites, autojump_clock, is_replaced_first):
     a, b = await sites.limited_pair(deletes=True)

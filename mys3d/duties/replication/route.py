@@ -118,7 +118,7 @@ class Route(msgspec.Struct, frozen=True):
             return ""
         if copy.remote.version or self.remote.site or copy.remote.state is not State.PRESENT:
             return copy.remote.version
-        if self.has_lost_copy(key, version):
+        if lost_copies.has_replaced(self.ports.registry.view(), self.link.id, key, version):
             return ""
         newer = self._newer(key, version)  # it was sent while the other bucket kept no versions
         return "" if any(is_there(each) and not each.remote.version for each in newer) else "null"
