@@ -15,11 +15,13 @@ from dataclasses import dataclass, field
 from types import TracebackType
 from typing import Any, Final, Self
 
+from mys3d.messages import Message
 from tests.campaigns.client import Connection, Keys, NoAnswer, NotSent
 
 CHECK: Final = "/_mys3d/health/live"
 PAUSE_SECONDS: Final = 0.003  # between two health checks
 ANSWER_SECONDS: Final = 60.0
+_ZIP_LIMIT: Final = str(Message("pages.too-many-zips")).encode()  # a page of the console has no error code
 processes: Final = multiprocessing.get_context("spawn")  # of their own: our threads would wait for one another
 
 
@@ -141,7 +143,7 @@ def send_once(connection: Connection, port: int, request: Costly) -> str:
             client.sendall(request.data)
             with http.client.HTTPResponse(client) as response:  # a zip file comes in chunks
                 response.begin()
-                response.read()
-                return str(response.status)
+                is_limit = _ZIP_LIMIT in response.read()
+                return f"{response.status} TooManyZips" if is_limit else str(response.status)
     except (NotSent, NoAnswer, OSError) as error:
         return type(error).__name__

@@ -68,6 +68,8 @@ HEADERS = "".join(f"<AllowedHeader>x-{number}*</AllowedHeader>" for number in ra
 RULE = f"<CORSRule><AllowedMethod>PUT</AllowedMethod>{ORIGINS}{HEADERS}</CORSRule>"
 RULES = f"<CORSConfiguration>{RULE * limits.cors_rules_max}</CORSConfiguration>".encode()
 MIB = 1 << 20
+# A node must refuse what exceeds its limits, and a mixture has more connections than `limits.zips_max`.
+EXPECTED_REFUSALS = frozenset({"503 SlowDown", "503 TooManyZips", "501 NotImplemented", "501"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,7 +190,7 @@ def leave_unread(cluster: Cluster, page: Costly) -> None:
 
 
 def judge(verdict: Verdict, outcome: Outcome) -> None:
-    failed = {what for what in outcome.answers if what.startswith("5")} - {"503 SlowDown", "501 NotImplemented", "501"}
+    failed = {what for what in outcome.answers if what.startswith("5")} - EXPECTED_REFUSALS
     if failed:
         verdict.problems.append(f"{outcome.name}: answered {sorted(failed)}")
     if outcome.held_ms >= HELD_MS_MAX:
