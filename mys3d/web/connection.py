@@ -143,7 +143,8 @@ class Connection:
             in_flight.end(exchange)
         if not exchange.is_complete:
             self._wire.reset()
-            log.error("a response was not completed", method=head.method, path=head.raw_path)
+            if not exchange.has_client_left:  # Quart cancels the handler then
+                log.error("a response was not completed", method=head.method, path=head.raw_path)
             return False
         if exchange.has_unread_body:
             await self._wire.drain()

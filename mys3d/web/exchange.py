@@ -193,6 +193,10 @@ class Exchange:
         return self._answer.is_whole
 
     @property
+    def has_client_left(self) -> bool:
+        return self._failure == "left"
+
+    @property
     def is_last(self) -> bool:
         """True when no other request may follow on this connection."""
         return not self._answer.keeps_alive

@@ -8,6 +8,7 @@ from typing import Annotated, Any
 import pytest
 import trio
 from msgspec import Meta
+from structlog.testing import capture_logs
 
 from mys3d.admin.calls import Call, Request, Right
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
@@ -16,6 +17,7 @@ from mys3d.model.names import Instant
 from mys3d.ports import Event
 from mys3d.web.admin import is_from_this_machine
 from mys3d.web.admin_guard import Guard
+from tests.web.booth import read_all
 
 API = "/_mys3d/api/v1"
 
@@ -202,3 +204,22 @@ async def test_the_cluster_key_releases_no_snapshot_from_another_machine(
     lines = f"Host: x\r\nAuthorization: Bearer {token}\r\nContent-Length: {len(body)}\r\nConnection: close\r\n\r\n"
     answer = await house.talk(f"POST {API}/snapshot-release HTTP/1.1\r\n{lines}{body}".encode(), house.admin_port)
     assert (answer[9:12], b"only from the machine" in answer) == (b"403", True)
+
+
+async def test_a_caller_that_hangs_up_causes_no_error_in_the_log(open_house: Any, token: str) -> None:
+    begun = trio.Event()
+
+    async def wait(request: Request) -> None:
+        begun.set()
+        await trio.sleep_forever()
+
+    house = await open_house(answer=wait)
+    with capture_logs() as logged, trio.fail_after(30):
+        async with await house.connect(house.admin_port) as stream:
+            await stream.send_all(
+                f"GET {API}/status HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {token}\r\n\r\n".encode()
+            )
+            await begun.wait()
+            await stream.send_eof()
+            assert await read_all(stream) == b""
+    assert logged == []
