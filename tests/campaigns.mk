@@ -26,7 +26,7 @@ campaign-tools: ## Install the programs that the campaigns for root need (root, 
 
 ##@ Campaigns: nodes and networks fail
 
-# short: SCALE=0.1 K="hundred and short"
+# short: SCALE=0.6 K="hundred and short"
 kill-rounds: setup ## Kill nodes 100 times under load
 	@$(campaign) tests/campaigns/test_kill_rounds.py $(ARGS)
 

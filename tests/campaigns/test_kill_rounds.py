@@ -19,6 +19,8 @@ ROUND_SECONDS = 4.5  # longer than the outage that is allowed
 DOWN_SECONDS = (0.0, 2.0)  # how long the killed stay down
 OUTAGE_MIDDLE_SECONDS = 1.0
 OUTAGE_WORST_SECONDS = 4.0
+# Now and then the votes split, which costs an election timeout of 1 to 2 s. Fewer outages have no meaningful median.
+OUTAGES_FOR_MEDIAN = 10
 KINDS = ("leader", "follower", "leader", "follower", "leader", "follower", "leader", "follower", "two", "all")
 
 
@@ -67,7 +69,8 @@ def run(cluster: Cluster, rounds: int, seed: int, name: str) -> None:
     if outages:
         middle, worst = percentile(outages, 50), percentile(outages, 99)
         verdict.figures["write outage after a leader's death"] = f"p50 {middle:.2f} s, p99 {worst:.2f} s"
-        if middle > OUTAGE_MIDDLE_SECONDS or worst > OUTAGE_WORST_SECONDS:
+        is_usually_slow = len(outages) >= OUTAGES_FOR_MEDIAN and middle > OUTAGE_MIDDLE_SECONDS
+        if is_usually_slow or worst > OUTAGE_WORST_SECONDS:
             verdict.problems.append(f"outage: p50 {middle:.2f} s, p99 {worst:.2f} s")
     verdict.conclude()
 
