@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Final
 
+import structlog
+
 from mys3d import limits
 from mys3d.engine.holdings import held_at
 from mys3d.engine.shard_sources import find_shards, may_hold_shards
@@ -24,23 +26,40 @@ from mys3d.ports import DiskUsage, GatewayPorts, ObjectPorts, Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 
+log = structlog.get_logger("mys3d.engine")
+
 
 async def verdict(ports: ObjectPorts, blob: BlobRef, why: Unavailable) -> Rejected | Unavailable:
-    """The error for a client when no node has the bytes: retryable only if a retry may succeed."""
+    """The error for a client when no node has the bytes: retryable only if a retry may succeed. Raises Unavailable."""
     is_named = queries.references_count(ports.registry.view(), blob.digest) > 0  # else its object was removed meanwhile
     away = await absent_holders(ports, blob) if is_named else None
     if away is None:
         return why
     if away:
         return Unavailable(Message("engine.holders-away", cause=message_of(why), nodes=tuple(away)))
+    log.warning("blobs.lost", digest=blob.digest.hex(), why=str(why))
     return Rejected(Reason.BYTES_LOST, str(why))
 
 
 async def absent_holders(ports: ObjectPorts, blob: BlobRef) -> list[str] | None:
-    """The nodes and directories that are away and may have a blob. None: it is here, and could not be read just now."""
+    """The nodes and directories that are away and may have a blob.
+
+    None: it exists and could not be read just now, or nothing refers to it any more. Raises Unavailable.
+    """
     if isinstance(ports, GatewayPorts):
         return await ports.delegate.absent_holders(blob)
-    return None if ports.blobs.holds(blob.digest) else (await survey_members(ports)).away
+    if ports.blobs.holds(blob.digest):
+        return None
+    if away := (await survey_members(ports)).away:
+        return away
+    # The answers to the read may be old: since then the blob may have been uploaded again, or a disk may have returned.
+    await ports.registry.barrier()
+    if not await lost_for_good(ports, [blob]):
+        return None
+    # The others may have collected it after an overwrite that this node has yet to apply.
+    await ports.registry.barrier()
+    is_named = queries.references_count(ports.registry.view(), blob.digest) > 0
+    return [] if is_named and ports.carrier.find(blob.digest) is None else None
 
 
 class Survey:

@@ -44,6 +44,39 @@ async def test_a_request_for_an_unreferenced_blob_may_be_retried(
     assert await verdict(grid[0].ports, await grid.hold(b"bytes", []), why) is why
 
 
+async def test_a_node_that_lags_does_not_take_a_collected_blob_for_a_lost_one(
+    make_grid: MakeGrid, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its object was overwritten during the read, and this node has not applied that yet."""
+    grid = await make_grid(2)
+
+    async def catch_up() -> None:
+        monkeypatch.setattr(queries, "references_count", lambda *_: 0)
+
+    monkeypatch.setattr(grid[0].ports.registry, "barrier", catch_up)
+    why = NoGoodCopy("nobody has it")
+    assert await verdict(grid[0].ports, await grid.hold(b"bytes", []), why) is why
+
+
+async def test_a_node_that_cannot_catch_up_calls_nothing_lost(
+    make_grid: MakeGrid, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    grid = await make_grid(2)
+
+    async def fail() -> None:
+        raise Unavailable("no majority")
+
+    monkeypatch.setattr(grid[0].ports.registry, "barrier", fail)
+    with pytest.raises(Unavailable, match="no majority"):
+        await verdict(grid[0].ports, await grid.hold(b"bytes", []), NoGoodCopy("nobody has it"))
+
+
+async def test_a_blob_that_a_member_has_again_is_not_lost(make_grid: MakeGrid) -> None:
+    grid = await make_grid(2)
+    why = NoGoodCopy("nobody had it")
+    assert await verdict(grid[0].ports, await grid.hold(b"bytes", [1]), why) is why
+
+
 async def test_what_is_held_here_and_cannot_be_read_now_is_not_lost(make_grid: MakeGrid) -> None:
     grid = await make_grid(1)
     why = NoGoodCopy("nobody has it")

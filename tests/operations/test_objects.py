@@ -195,6 +195,9 @@ class Bare:
     def holds(self, _digest: bytes) -> bool:
         return False
 
+    async def have(self, *_asked: object) -> bool:
+        return False
+
     def usage(self) -> DiskUsage:
         return DiskUsage(1, 1, 0, False, (self._directory,))
 
