@@ -53,13 +53,15 @@ async def absent_holders(ports: ObjectPorts, blob: BlobRef) -> list[str] | None:
     if away := (await survey_members(ports)).away:
         return away
     # The answers to the read may be old: since then the blob may have been uploaded again, or a disk may have returned.
-    await ports.registry.barrier()
-    if not await lost_for_good(ports, [blob]):
-        return None
-    # The others may have collected it after an overwrite that this node has yet to apply.
-    await ports.registry.barrier()
+    is_lost = await _is_missed(ports, blob) and await lost_for_good(ports, [blob]) and await _is_missed(ports, blob)
+    return [] if is_lost else None
+
+
+async def _is_missed(ports: Ports, blob: BlobRef) -> bool:
+    """True when an object needs the blob now, and this node lacks it. Raises Unavailable."""
+    await ports.registry.barrier()  # the others may have collected it after an overwrite that is not applied here yet
     is_named = queries.references_count(ports.registry.view(), blob.digest) > 0
-    return [] if is_named and ports.carrier.find(blob.digest) is None else None
+    return is_named and ports.carrier.find(blob.digest) is None and not ports.blobs.holds(blob.digest)
 
 
 class Survey:

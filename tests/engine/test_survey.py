@@ -44,14 +44,16 @@ async def test_a_request_for_an_unreferenced_blob_may_be_retried(
     assert await verdict(grid[0].ports, await grid.hold(b"bytes", []), why) is why
 
 
+@pytest.mark.parametrize("references", [(0, 0), (0, 1), (1, 0)])
 async def test_a_node_that_lags_does_not_take_a_collected_blob_for_a_lost_one(
-    make_grid: MakeGrid, monkeypatch: pytest.MonkeyPatch
+    make_grid: MakeGrid, monkeypatch: pytest.MonkeyPatch, references: tuple[int, int]
 ) -> None:
-    """Its object was overwritten during the read, and this node has not applied that yet."""
-    grid = await make_grid(2)
+    """Its object was overwritten during the read, and perhaps uploaded again. Each barrier shows the next state."""
+    grid, counts = await make_grid(2), iter(references)
 
     async def catch_up() -> None:
-        monkeypatch.setattr(queries, "references_count", lambda *_: 0)
+        count = next(counts)
+        monkeypatch.setattr(queries, "references_count", lambda *_: count)
 
     monkeypatch.setattr(grid[0].ports.registry, "barrier", catch_up)
     why = NoGoodCopy("nobody has it")
