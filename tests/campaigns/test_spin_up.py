@@ -58,6 +58,21 @@ def put_to_sleep(fleet: Fleet, disks: Sequence[HardDisk], seconds: float) -> Non
         disk.order(f"sleep {seconds}")
 
 
+def wait_for_the_timer(fleet: Fleet, disks: Sequence[HardDisk]) -> None:
+    """The manual asks for a timer of at least a minute, and a node still writes for a while after its last request."""
+    counts, written_at = list[int](), 0.0
+
+    def has_run_out() -> bool:
+        nonlocal counts, written_at
+        if counts != (now := [disk.accesses()["written sectors"] for disk in disks]):
+            counts, written_at = now, time.monotonic()
+        return time.monotonic() - written_at >= limits.lookup_pause_seconds
+
+    for disk in disks:
+        disk.write_back()
+    fleet.cluster.wait_for(has_run_out, 10 * limits.lookup_pause_seconds, "no disk is written for a minute")
+
+
 @contextmanager
 def watched(fleet: Fleet, problems: list[str]) -> Iterator[None]:
     """Ask each node for its status and readiness every second of the block, and look at the logs afterwards."""
@@ -110,7 +125,7 @@ def cut_power(fleet: Fleet) -> None:
 def read_cold(fleet: Fleet, verdict: Verdict) -> None:
     """A download needs the registry, the indexes and shards on all disks, and none of them is in memory."""
     disks = hard_disks_of(*fleet.machines)
-    fleet.cluster.wait(limits.lookup_pause_seconds)
+    wait_for_the_timer(fleet, disks)
     for disk in disks:
         disk.write_back()
         disk.forget_cached()
@@ -228,7 +243,7 @@ def test_a_cold_index_delays_only_the_large_object(gateways_count: int, home_fle
     fleet.cluster.heal()
     download_beside_small_requests(fleet, verdict, "a range with a cold index", 200_000)
     download_beside_small_requests(fleet, verdict, "a range with a cached index", 200_000)
-    fleet.cluster.wait(limits.lookup_pause_seconds)
+    wait_for_the_timer(fleet, hard_disks_of(machine)[2:])
     download_beside_small_requests(fleet, verdict, "a download that reads ahead", 5 << 20)
     verdict.problems += fleet.cluster.crashes + fleet.cluster.ailments()
     verdict.conclude()
