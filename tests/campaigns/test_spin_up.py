@@ -125,6 +125,7 @@ def cut_power(fleet: Fleet) -> None:
 def read_cold(fleet: Fleet, verdict: Verdict) -> None:
     """A download needs the registry, the indexes and shards on all disks, and none of them is in memory."""
     disks = hard_disks_of(*fleet.machines)
+    fleet.cluster.wait(limits.carried_report_seconds)  # the journal is written this late for the last small upload
     wait_for_the_timer(fleet, disks)
     for disk in disks:
         disk.write_back()
