@@ -111,9 +111,12 @@ class Cluster:
         self.launch(first.name, None)
         self.wait_for(lambda: self._answers(first.name), START_SECONDS, f"{first.name} serves")
         for place in others:
-            self.launch(place.name, self.token())
-            self.wait_for(self.is_healthy, START_SECONDS, f"{place.name} has joined")
+            self._admit(place.name)
         self.heal()
+
+    def _admit(self, name: str) -> None:
+        self.launch(name, self.token())
+        self.wait_for(self.is_healthy, START_SECONDS, f"{name} has joined")
 
     def add(self, place: Place) -> None:
         """One node more, which does not run yet."""

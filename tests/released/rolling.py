@@ -27,6 +27,12 @@ class Rolling(Cluster):
         super().form()
         self.first_key = (self.places[0].data / "cluster.key").read_bytes()
 
+    def _admit(self, name: str) -> None:
+        """A cluster is healthy before the layout changes, and `join` would take that change for its own."""
+        epoch = self._epoch()
+        super()._admit(name)
+        self.wait_for(lambda: self._epoch() > epoch, HEAL_SECONDS, f"{name} is a home")
+
     @property
     def old(self) -> list[str]:
         return [name for name, node in self.nodes.items() if node.software is self.release]
