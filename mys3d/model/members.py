@@ -5,7 +5,7 @@ Who votes is not a field of a member: it is the voters row, written only by Raft
 """
 
 import enum
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import msgspec
@@ -74,6 +74,14 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
         """True when it held this partition until it was excluded, and keeps its copies because it may get it back."""
         bits = self.former_partitions
         return bool(bits) and self.is_staying() and bool(bits[partition // 8] >> partition % 8 & 1)
+
+
+def removed_of(members: Iterable[Member], voters: Sequence[NodeId]) -> frozenset[NodeId]:
+    """Leaving members without a vote. They, or a copy of their disks, have no access any more.
+
+    Until then the others may need a vote to take it away.
+    """
+    return frozenset(member.id for member in members if member.state is MemberState.LEAVING and member.id not in voters)
 
 
 def partition_bits(is_held: Sequence[bool]) -> bytes:

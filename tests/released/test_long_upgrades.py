@@ -90,6 +90,26 @@ def test_a_node_that_was_away_comes_back_with_software_of_either_age(
     conclude(cluster, workload, f"away during the upgrade, back with {age} software, {log}")
 
 
+@pytest.mark.parametrize("release", [FIRST], indirect=True, ids=str)
+def test_an_old_node_that_a_move_of_data_waits_for_is_replaced(form: Form, plan: Plan) -> None:
+    """The first release cannot replace a change of the layout, and this node is never upgraded."""
+    cluster = form()
+    with Workload(cluster, plan) as workload:
+        cluster.upgrade("n1")
+        cluster.upgrade("n2")
+        cluster.kill("n3")
+        cluster.drop("n3")
+        cluster.add(place := cluster.spare.pop(0))
+        cluster.launch(place.name, cluster.token())
+        cluster.wait_for(
+            lambda: "waits for n3\n" in cluster.run(TODAY, "n1", "status").stdout, 60, "only n3 is awaited"
+        )
+        cluster.say(TODAY, "n1", "replace", "n3", "--yes")
+        cluster.heal()
+        cluster.wait_until_upgraded()
+    conclude(cluster, workload, "an old node is replaced while data moves")
+
+
 def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     """Everything of every kind, through a node of either age, read through each; and again when all are upgraded."""
     cluster = form()

@@ -30,7 +30,7 @@ from mys3d.duties.membership.voting import (
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.engine.scheme import storing_nodes
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
-from mys3d.model.members import Intent, Layout, Member, MemberState
+from mys3d.model.members import Intent, Layout, Member, MemberState, removed_of
 from mys3d.model.names import Epoch, NodeId, Partition
 from mys3d.model.shards import CodingPlan
 from mys3d.ports import Ports
@@ -46,6 +46,7 @@ from mys3d.registry.commands import (
     SealLayout,
     UpdateMember,
 )
+from mys3d.registry.members import REPLACED_CHANGES
 
 log = structlog.get_logger("mys3d.engine")
 
@@ -130,7 +131,21 @@ def next_step(cluster: Cluster) -> Step | None:
         is_stopped = member.intent is Intent.LEAVE and cluster.is_silent(member.id)
         if is_stopped and member.state is MemberState.ACTIVE and holds_nothing(cluster.voters, layout, plan, member):
             return UpdateMember(member.id, state=MemberState.LEAVING)  # before it could say so itself
+    if layout.target and (raised := _level_of_removed(cluster)) is not None:
+        return raised
     return layout_step(cluster.situation())
+
+
+def _level_of_removed(cluster: Cluster) -> UpdateMember | None:
+    """Raise the level of a removed member of 0.1, if all other members are upgraded.
+
+    It is never upgraded, and its row stays until the change ends, which may need commands that 0.1 does not know. It
+    applies no more entries, and the higher level keeps further nodes of 0.1 from joining.
+    """
+    old = [member.id for member in cluster.members if member.level < REPLACED_CHANGES]
+    if not old or not removed_of(cluster.members, cluster.voters).issuperset(old):
+        return None
+    return UpdateMember(old[0], level=REPLACED_CHANGES)
 
 
 def holds_nothing(voters: tuple[NodeId, ...], layout: Layout, plan: CodingPlan | None, member: Member) -> bool:

@@ -5,7 +5,7 @@ a node that lost its registry still finds the others, and they accept it.
 """
 
 import contextlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Final
 
@@ -18,7 +18,7 @@ from mys3d.consensus.consensus import Consensus
 from mys3d.duties.duty import NEVER, Duty, on_commands
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
-from mys3d.model.members import Member, MemberState
+from mys3d.model.members import Member, removed_of
 from mys3d.model.names import NodeId
 from mys3d.peers.identity import Identity
 from mys3d.peers.network import PeerNetwork
@@ -158,11 +158,3 @@ class Acquaintances:
         witnesses = [node for node, member in rows.items() if member.is_witness]
         self._consensus.set_members([*known, *(node for node in rows if node not in removed)], witnesses)
         self._writing.wake()
-
-
-def removed_of(members: Iterable[Member], voters: Sequence[NodeId]) -> frozenset[NodeId]:
-    """Leaving members without a vote. They, or a copy of their disks, have no access any more.
-
-    Until then the others may need a vote to take it away.
-    """
-    return frozenset(member.id for member in members if member.state is MemberState.LEAVING and member.id not in voters)

@@ -23,6 +23,7 @@ from mys3d.model.names import Epoch, LogIndex, NodeId, Partition
 from mys3d.model.shards import CodingPlan, Goal, ShardPlace
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings, ReleaseLayout, RemoveMember, SealLayout, UpdateMember
+from mys3d.registry.levels import level_of
 from tests.coding import directory_id, rotating
 from tests.grid import put_object
 
@@ -102,6 +103,22 @@ def test_a_member_that_leaves_is_not_counted_for_voters() -> None:
 def test_a_leaving_member_is_removed_once_it_is_not_a_home() -> None:
     leaving = cluster(member(ONE), member(TWO, MemberState.LEAVING), voters=(ONE,), layout=layout_over(ONE))
     assert next_step(leaving) == RemoveMember(TWO)
+
+
+@pytest.mark.parametrize("homes", [(ONE, TWO, THREE), (ONE, TWO)], ids=["with it", "without it"])
+def test_a_removed_member_of_the_first_release_does_not_hold_up_a_change(homes: tuple[NodeId, ...]) -> None:
+    def with_levels(*levels: int, voters: tuple[NodeId, ...] = (ONE, TWO)) -> Cluster:
+        rows = (member(ONE), member(TWO), member(THREE, MemberState.LEAVING))
+        members = (msgspec.structs.replace(row, level=level) for row, level in zip(rows, levels, strict=True))
+        moving = Layout(1, Epoch(2), Epoch(1), LogIndex(9), ((ONE, THREE),) * 1024, (homes,) * 1024)
+        return cluster(*members, voters=voters, layout=moving)
+
+    step = next_step(with_levels(4, 4, 1))
+    assert step == UpdateMember(THREE, level=2)
+    assert level_of(step) <= 1
+    assert isinstance(next_step(with_levels(4, 4, 2)), BeginLayout) == (THREE in homes)
+    assert not isinstance(next_step(with_levels(4, 1, 1)), UpdateMember)
+    assert not isinstance(next_step(with_levels(4, 4, 1, voters=(ONE, THREE))), UpdateMember)
 
 
 def test_a_member_is_needed_until_the_last_of_its_shards_has_moved() -> None:
