@@ -105,7 +105,7 @@ def test_an_old_node_that_a_move_of_data_waits_for_is_replaced(form: Form, plan:
             lambda: "waits for n3\n" in cluster.run(TODAY, "n1", "status").stdout, 60, "only n3 is awaited"
         )
         cluster.say(TODAY, "n1", "replace", "n3", "--yes")
-        cluster.heal()
+        cluster.heal(300)  # the leader waits for almost two minutes after the removal
         cluster.wait_until_upgraded()
     conclude(cluster, workload, "an old node is replaced while data moves")
 

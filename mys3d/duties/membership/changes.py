@@ -73,6 +73,7 @@ class Cluster:
     is_up: Callable[[NodeId], bool] = bool
     is_silent: Callable[[NodeId], bool] = _never_silent  # for so long that it counts as dead, unless announced
     plan: CodingPlan | None = None
+    long_removed: frozenset[NodeId] = frozenset()  # for longer than a proposal lasts
 
     def electorate(self) -> Electorate:
         return Electorate(
@@ -139,13 +140,20 @@ def next_step(cluster: Cluster) -> Step | None:
 def _level_of_removed(cluster: Cluster) -> UpdateMember | None:
     """Raise the level of a removed member of 0.1, if all other members are upgraded.
 
-    It is never upgraded, and its row stays until the change ends, which may need commands that 0.1 does not know. It
-    applies no more entries, and the higher level keeps further nodes of 0.1 from joining.
+    It is never upgraded, and its row stays until the change ends, which may need commands that 0.1 does not know.
+    The higher level keeps further nodes of 0.1 from joining. A command that was proposed before the removal can make
+    the member active again. So the leader waits until such proposals have timed out, and repeats the removal in case
+    one is in the log and not applied yet.
     """
     old = [member.id for member in cluster.members if member.level < REPLACED_CHANGES]
-    if not old or not removed_of(cluster.members, cluster.voters).issuperset(old):
+    if not old or not cluster.long_removed.issuperset(old):
         return None
-    return UpdateMember(old[0], level=REPLACED_CHANGES)
+    return UpdateMember(old[0], state=MemberState.LEAVING, level=REPLACED_CHANGES)
+
+
+def _activates_first_release(cluster: Cluster, step: Step | None) -> bool:
+    old = (member.id for member in cluster.members if member.level < REPLACED_CHANGES)
+    return isinstance(step, UpdateMember) and step.state is MemberState.ACTIVE and step.node in old
 
 
 def holds_nothing(voters: tuple[NodeId, ...], layout: Layout, plan: CodingPlan | None, member: Member) -> bool:
@@ -170,6 +178,7 @@ class Membership:
         self._ports: Final = ports
         self._missing: Final = missing
         self._silent_since: Final[dict[NodeId, float]] = {}  # on the clock of trio
+        self._removed_since: dict[NodeId, float] = {}  # likewise
         self._begun_at: tuple[int, float] = (0, 0.0)  # epoch, and the trio time at which it was first seen here
         self._is_settled = False  # at the last look no member came or went
         self._reporting: tuple[Epoch, trio.CancelScope] | None = None  # None: this node checks no homes at present
@@ -198,9 +207,14 @@ class Membership:
         is_leader = self._ports.registry.status().is_leader
         if not is_leader:
             self._silent_since.clear()
+            self._removed_since.clear()
         cluster = self._look(late) if is_leader else None
         step = next_step(cluster) if cluster is not None else None
         self._is_settled = step is None and layout is not None and _is_settled(layout, cluster)
+        if cluster is not None and _activates_first_release(cluster, step):
+            await self._ports.registry.barrier()  # a former leader must not undo a removal: see _level_of_removed
+            cluster = self._look(late)
+            step = next_step(cluster) if cluster is not None else None
         if step is not None:
             await self._do(step)
 
@@ -262,7 +276,14 @@ class Membership:
             is_up=lambda node: is_within_reach(self._ports, node),
             is_silent=lambda node: self._silence(node) >= dead_after,
             plan=queries.coding_plan(view),
+            long_removed=self._long_removed(removed_of(members, queries.voters(view))),
         )
+
+    def _long_removed(self, removed: frozenset[NodeId]) -> frozenset[NodeId]:
+        now = trio.current_time()
+        self._removed_since = {node: self._removed_since.get(node, now) for node in removed}
+        wait_seconds = 2 * limits.propose_deadline_seconds + limits.spin_up_postponed_seconds_max
+        return frozenset(node for node, since in self._removed_since.items() if now - since >= wait_seconds)
 
     def _listen(self, members: tuple[Member, ...]) -> None:
         """Note since when each member has not been reachable from here."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -11,6 +12,7 @@ from trio.testing import MockClock
 
 from mys3d import limits
 from mys3d.duties.duty import run_duties
+from mys3d.duties.membership import changes
 from mys3d.duties.membership.changes import Cluster, Membership, holds_nothing, next_step
 from mys3d.duties.membership.layouts import begin, nodes_of
 from mys3d.duties.membership.voting import SetVoter, voters_wanted
@@ -107,18 +109,18 @@ def test_a_leaving_member_is_removed_once_it_is_not_a_home() -> None:
 
 @pytest.mark.parametrize("homes", [(ONE, TWO, THREE), (ONE, TWO)], ids=["with it", "without it"])
 def test_a_removed_member_of_the_first_release_does_not_hold_up_a_change(homes: tuple[NodeId, ...]) -> None:
-    def with_levels(*levels: int, voters: tuple[NodeId, ...] = (ONE, TWO)) -> Cluster:
+    def with_levels(*levels: int) -> Cluster:
         rows = (member(ONE), member(TWO), member(THREE, MemberState.LEAVING))
         members = (msgspec.structs.replace(row, level=level) for row, level in zip(rows, levels, strict=True))
         moving = Layout(1, Epoch(2), Epoch(1), LogIndex(9), ((ONE, THREE),) * 1024, (homes,) * 1024)
-        return cluster(*members, voters=voters, layout=moving)
+        return replace(cluster(*members, voters=(ONE, TWO), layout=moving), long_removed=frozenset({THREE}))
 
     step = next_step(with_levels(4, 4, 1))
-    assert step == UpdateMember(THREE, level=2)
+    assert step == UpdateMember(THREE, state=MemberState.LEAVING, level=2)
     assert level_of(step) <= 1
     assert isinstance(next_step(with_levels(4, 4, 2)), BeginLayout) == (THREE in homes)
     assert not isinstance(next_step(with_levels(4, 1, 1)), UpdateMember)
-    assert not isinstance(next_step(with_levels(4, 4, 1, voters=(ONE, THREE))), UpdateMember)
+    assert not isinstance(next_step(replace(with_levels(4, 4, 1), long_removed=frozenset())), UpdateMember)
 
 
 def test_a_member_is_needed_until_the_last_of_its_shards_has_moved() -> None:
@@ -216,6 +218,66 @@ async def test_a_seal_waits_for_members_that_lag_but_not_for_ever(
     assert homes_count(grid) == 2
 
 
+def pretend_first_release(monkeypatch: Any, node: NodeId) -> None:
+    """The level in a row cannot fall, so only the leader's decisions see this one."""
+
+    def members(view: Any) -> tuple[Member, ...]:
+        return tuple(msgspec.structs.replace(row, level=1) if row.id == node else row for row in queries.members(view))
+
+    monkeypatch.setattr(changes, "queries", SimpleNamespace(**{**vars(queries), "members": members}))
+
+
+@pytest.mark.parametrize("case", ["removed", "active again", "still a voter"])
+async def test_the_level_of_a_removed_member_is_raised_once_no_proposal_can_undo_the_removal(
+    make_grid: Callable[..., Awaitable[Any]], nursery: Any, autojump_clock: MockClock, monkeypatch: Any, case: str
+) -> None:
+    grid = await make_grid(4)
+    registry, old = grid[0].ports.registry, grid.ids[3]
+    await registry.set_voter(old, case == "still a voter")
+    await registry.propose(UpdateMember(old, state=MemberState.LEAVING))
+    propose, raised = registry.propose, set[NodeId]()
+
+    async def note(command: Any) -> Any:
+        if isinstance(command, UpdateMember) and command.level is not None:
+            raised.add(command.node)
+        return await propose(command)
+
+    monkeypatch.setattr(registry, "propose", note)
+    monkeypatch.setattr(changes, "voting_step", lambda _: None)
+    pretend_first_release(monkeypatch, old)
+    await nursery.start(run_duties, Membership(grid[0].ports, grid[0].missing).duties)  # the others never report
+    await trio.sleep(limits.propose_deadline_seconds + limits.spin_up_postponed_seconds_max)
+    assert not raised
+    if case == "active again":
+        await propose(UpdateMember(old, state=MemberState.ACTIVE))
+    await trio.sleep(2 * limits.propose_deadline_seconds)
+    assert raised == ({old} if case == "removed" else set())
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+async def test_a_leader_that_lags_does_not_activate_a_removed_member_of_the_first_release(
+    make_grid: Callable[..., Awaitable[Any]], nursery: Any, autojump_clock: MockClock, monkeypatch: Any,
+    is_removed: bool,
+) -> None:  # fmt: skip
+    grid = await make_grid(4)
+    registry, old = grid[0].ports.registry, grid.ids[3]
+    await registry.propose(UpdateMember(old, state=MemberState.JOINING))
+    barrier = registry.barrier
+
+    async def learn_of_the_removal() -> LogIndex:
+        await registry.propose(UpdateMember(old, state=MemberState.LEAVING))
+        return await barrier()
+
+    if is_removed:
+        monkeypatch.setattr(registry, "barrier", learn_of_the_removal)
+    pretend_first_release(monkeypatch, old)
+    await nursery.start(run_duties, Membership(grid[0].ports, grid[0].missing).duties)
+    await trio.sleep(1.0)
+    row = queries.member(registry.view(), old)
+    assert row is not None
+    assert row.state is (MemberState.LEAVING if is_removed else MemberState.ACTIVE)
+
+
 async def test_a_voter_that_stays_silent_is_replaced_after_the_configured_time(
     make_grid: Callable[..., Awaitable[Any]], nursery: trio.Nursery, autojump_clock: MockClock
 ) -> None:
@@ -245,9 +307,9 @@ async def test_a_voter_in_another_incarnation_becomes_a_learner_and_a_voter_agai
     await trio.sleep(60.0)
     registry, node = grid[0].ports.registry, grid.ids[1]
     grid.cluster.incarnations[node] = b"n" * 16
-    changes = len(grid.cluster.log)
+    before = len(grid.cluster.log)
     await trio.sleep(10.0)
-    votes = [entry.votes for entry in grid.cluster.log[changes:] if entry.node == node]
+    votes = [entry.votes for entry in grid.cluster.log[before:] if entry.node == node]
     assert votes == [False, True]
     assert queries.incarnations(registry.view())[node] == b"n" * 16
 
