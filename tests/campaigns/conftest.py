@@ -16,7 +16,9 @@ from tests.campaigns.disks import HardDisk
 from tests.campaigns.machine import Machine, hard_disks_of, machine_on
 from tests.campaigns.sandbox import NotHere, sandbox
 from tests.campaigns.world import World, build
+from tests.clients.cache import NotInstallable, conda
 from tests.free_ports import free_port_run
+from tests.outside.stores import PACKAGES
 from tests.released.software import TODAY, Software
 
 DISK_BYTES = 2 << 30
@@ -40,6 +42,15 @@ def seed() -> int:
     found = int(os.environ.get("MYS3D_CAMPAIGN_SEED") or int.from_bytes(os.urandom(3)))
     print(f"\nseed {found}", flush=True)
     return found
+
+
+@pytest.fixture(scope="module")
+def minio_program() -> Path:
+    """It is installed before the test enters a network namespace of its own."""
+    try:
+        return conda(PACKAGES["minio"]) / "minio"
+    except NotInstallable as reason:
+        pytest.skip(str(reason))
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from mys3d.bench.network import run_tool
 from tests.campaigns import debian_systems
@@ -39,16 +39,27 @@ _ENVIRONMENT: Final = {
 }
 
 
+class System(NamedTuple):
+    root: Path
+    libraries: Path
+
+
+def install_system() -> System:
+    """Call it outside the sandbox, since the first call downloads the packages. Raises NotInstallable."""
+    debian_systems.require("systemd-nspawn")
+    return System(debian_systems.installed(*PACKAGES), debian_systems.libraries("amd64"))
+
+
 class Container:
-    def __init__(self, folder: Path, log: Path, stack: ExitStack) -> None:
+    def __init__(self, system: System, folder: Path, log: Path, stack: ExitStack) -> None:
         self.root, self.log, self._folder, self._stack = folder / "root", log, folder, stack
-        self._binds = [f"--bind-ro={debian_systems.libraries('amd64')}:/opt/libraries"]
+        self._binds = [f"--bind-ro={system.libraries}:/opt/libraries"]
         self._enter = stack.enter_context(control_group("name=systemd", "")).enter
         self._process: subprocess.Popen[bytes] | None = None
         self._init = 0
         for name in ("root", "upper", "work"):
             (folder / name).mkdir()
-        layers = f"lowerdir={debian_systems.installed(*PACKAGES)},upperdir={folder}/upper,workdir={folder}/work"
+        layers = f"lowerdir={system.root},upperdir={folder}/upper,workdir={folder}/work"
         run_tool("mount", "-t", "overlay", "-o", layers, "overlay", str(self.root))
         debian_systems.copy_source(["mys3d"], self.root / "opt/source")
         self.write("/etc/fstab", "")
@@ -188,10 +199,9 @@ class Container:
 
 
 @contextmanager
-def container(folder: Path, log: Path) -> Iterator[Container]:
-    """It has not booted yet. Raises NotInstallable, NotHere."""
-    debian_systems.require("systemd-nspawn")
+def container(system: System, folder: Path, log: Path) -> Iterator[Container]:
+    """It has not booted yet. Raises NotHere."""
     with ExitStack() as stack:
-        made = Container(folder, log, stack)
+        made = Container(system, folder, log, stack)
         stack.callback(made.kill)
         yield made

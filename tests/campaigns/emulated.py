@@ -9,7 +9,7 @@ import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from mys3d.bench.network import run_tool
 from tests.campaigns import debian_systems
@@ -45,17 +45,29 @@ sync; poweroff -f
 """
 
 
-def run_on_arm(script: str, page_bytes: int, disks: Sequence[Path], folder: Path) -> str:
-    """Boot, run a script that has to succeed, and power off. Returns what it has printed. Raises NotInstallable."""
+class Guest(NamedTuple):
+    kernels: Path
+    system: Path
+    libraries: Path
+
+
+def install_guest() -> Guest:
+    """Call it outside the sandbox, since the first call downloads the packages. Raises NotInstallable."""
     debian_systems.require("qemu-system-aarch64", "cpio", "mkfs.ext4")
     kernels = debian_systems.unpacked("arm64", KERNEL_SUITE, *_KERNELS)
     system = debian_systems.unpacked("arm64", debian_systems.SUITE, "python3", "busybox-static", "libstdc++6")
     (system / "usr/lib/python3/dist-packages").mkdir(parents=True, exist_ok=True)
     debian_systems.compile_all(system / "usr/lib" / f"python{debian_systems.PYTHON}")
+    return Guest(kernels, system, debian_systems.libraries("arm64", *_TEST_PACKAGES))
+
+
+def run_on_arm(guest: Guest, script: str, page_bytes: int, disks: Sequence[Path], folder: Path) -> str:
+    """Boot, run a script that has to succeed, and power off. Returns what it has printed."""
+    kernels, system, libraries = guest
     debian_systems.copy_source(["mys3d", "tests", "bench", "docs", "pyproject.toml"], folder / "source")
     debian_systems.compile_all(folder / "source/tests")
     (folder / "source/script").write_text(f"trap 'echo {_ENDED} $?' EXIT\n{script}\n")
-    trees = (system, debian_systems.libraries("arm64", *_TEST_PACKAGES), folder / "source")
+    trees = (system, libraries, folder / "source")
     images = [_image_of(tree, folder / f"tree-{number}.image") for number, tree in enumerate(trees)]
     (kernel,) = (kernels / "boot").glob(f"vmlinuz-*-{FLAVOURS[page_bytes]}")
     modules = kernels / "usr/lib/modules" / kernel.name.removeprefix("vmlinuz-")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from mys3d.bench.network import run_tool
-from tests.campaigns.emulated import DEVICES, FLAVOURS, run_on_arm
+from tests.campaigns.emulated import DEVICES, FLAVOURS, Guest, install_guest, run_on_arm
 from tests.clients.cache import NotInstallable
 
 pytestmark = [pytest.mark.campaign, pytest.mark.parametrize("page_bytes", FLAVOURS)]
@@ -32,9 +32,11 @@ REQUEST_PATH = (
 )  # fmt: skip
 
 
-def on_arm(script: str, page_bytes: int, disks: Sequence[Path], folder: Path) -> str:
+@pytest.fixture(scope="module")
+def guest() -> Guest:
+    """Its scope makes pytest install it before a test enters the sandbox, which has no network."""
     try:
-        return run_on_arm(script, page_bytes, disks, folder)
+        return install_guest()
     except NotInstallable as reason:
         pytest.skip(str(reason))
 
@@ -45,11 +47,11 @@ def on_this_machine(name: str, earlier: str, late: str, disks: Sequence[Path]) -
     subprocess.run(words, env=environment, check=True)
 
 
-def test_the_formats_and_the_request_path(tmp_path: Path, page_bytes: int) -> None:
-    on_arm(f"{PYTEST} {' '.join((*FORMATS, *REQUEST_PATH))}", page_bytes, [], tmp_path)
+def test_the_formats_and_the_request_path(guest: Guest, tmp_path: Path, page_bytes: int) -> None:
+    run_on_arm(guest, f"{PYTEST} {' '.join((*FORMATS, *REQUEST_PATH))}", page_bytes, [], tmp_path)
 
 
-def test_data_moves_to_arm64_and_back(own_world: Path, tmp_path: Path, page_bytes: int) -> None:
+def test_data_moves_to_arm64_and_back(guest: Guest, own_world: Path, tmp_path: Path, page_bytes: int) -> None:
     if platform.machine() != "x86_64":
         pytest.skip("needs an x86-64 machine as the other side")
     run_tool("mount", "-t", "tmpfs", "none", "/mnt")  # of the sandbox: both machines mount the disks below it
@@ -59,5 +61,6 @@ def test_data_moves_to_arm64_and_back(own_world: Path, tmp_path: Path, page_byte
     on_this_machine("x86", "", "0", disks)
     turn = f"python3 -m tests.campaigns.crossing arm x86 3 {' '.join(DEVICES)}"
     script = f"{turn}\n{PYTEST} {' '.join(NEAR_THE_MACHINE)}"
-    assert f"aarch64, pages of {page_bytes} bytes, ISA-L" in on_arm(script, page_bytes, disks, tmp_path)
+    printed = run_on_arm(guest, script, page_bytes, disks, tmp_path)
+    assert f"aarch64, pages of {page_bytes} bytes, ISA-L" in printed
     on_this_machine("back", "x86,arm", "2", disks)

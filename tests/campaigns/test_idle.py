@@ -26,9 +26,7 @@ from tests.campaigns.cluster import BUCKET, KEYS, START_SECONDS
 from tests.campaigns.coded import Fleet
 from tests.campaigns.disks import HardDisk
 from tests.campaigns.machine import DISK_BYTES, Machine, hard_disks_of
-from tests.clients.cache import NotInstallable, conda
 from tests.free_ports import free_port_run
-from tests.outside.stores import PACKAGES
 from tests.released.software import eventually
 
 OBJECTS = 100_000
@@ -175,15 +173,6 @@ def test_the_disks_of_one_machine_are_left_alone(home_fleet: Fleet, scale: float
 @pytest.mark.campaign
 def test_the_disks_of_three_machines_are_left_alone(home_fleet: Fleet, scale: float, seed: int) -> None:
     run(home_fleet, 3, scale, seed)
-
-
-@pytest.fixture(scope="module")
-def minio_program() -> Path:
-    """It is installed before the test enters a network namespace of its own."""
-    try:
-        return conda(PACKAGES["minio"]) / "minio"
-    except NotInstallable as reason:
-        pytest.skip(str(reason))
 
 
 @contextmanager

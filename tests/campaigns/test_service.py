@@ -15,10 +15,10 @@ from typing import Any
 
 import pytest
 
-from tests.campaigns.container import Container, container
+from tests.campaigns.container import Container, System, container, install_system
 from tests.campaigns.sandbox import NotHere
-from tests.clients.cache import NotInstallable, conda
-from tests.outside.stores import PACKAGES, Store
+from tests.clients.cache import NotInstallable
+from tests.outside.stores import Store
 from tests.released.software import eventually
 from tests.system.pages import blocks_of
 
@@ -45,12 +45,21 @@ OBJECTS = {f"object-{size}": Random(size).randbytes(size) for size in (10, 20_00
 MINIO_FILES = "find /mnt/disk? -name .mys3d -prune -o -printf '%p %u %g %m\\n' | sort"
 
 
+@pytest.fixture(scope="module")
+def system() -> System:
+    """Its scope makes pytest install it before a test enters the sandbox, which has no network."""
+    try:
+        return install_system()
+    except NotInstallable as reason:
+        pytest.skip(str(reason))
+
+
 @pytest.fixture
-def box(own_world: Path, tmp_path: Path) -> Iterator[Container]:
+def box(system: System, own_world: Path, tmp_path: Path) -> Iterator[Container]:
     with ExitStack() as stack:
         try:
-            made = stack.enter_context(container(own_world, tmp_path / "container.log"))
-        except (NotHere, NotInstallable) as reason:
+            made = stack.enter_context(container(system, own_world, tmp_path / "container.log"))
+        except NotHere as reason:
             pytest.skip(str(reason))
         yield made
 
@@ -121,8 +130,8 @@ def interrupt(node: Any) -> None:
     node.wait(WAIT_SECONDS)
 
 
-def run_minio(box: Container) -> None:
-    box.share(conda(PACKAGES["minio"]) / "minio", "/usr/local/bin/minio")
+def run_minio(box: Container, program: Path) -> None:
+    box.share(program, "/usr/local/bin/minio")
     box.write("/etc/default/minio", MINIO_FILE)
     box.write("/etc/systemd/system/minio.service", MINIO_UNIT)
     box.boot()
@@ -132,12 +141,14 @@ def run_minio(box: Container) -> None:
     fill(client())
 
 
-def test_from_a_running_minio_to_a_service_that_survives_reboots_and_a_lost_disk(box: Container, webhook) -> None:
+def test_from_a_running_minio_to_a_service_that_survives_reboots_and_a_lost_disk(
+    minio_program: Path, box: Container, webhook
+) -> None:
     beside, copy, cut_over, again, install, protect, replace = blocks_of("start/home-server.md", "sh")
     for name in ("disk1", "disk2", "disk3", "disk4", "backup"):
         box.add_disk(name, f"/mnt/{name}")
     box.add_disk("spare")
-    run_minio(box)
+    run_minio(box, minio_program)
     box.install_mys3d("/opt/mys3d")
     box.run("ln -s /opt/mys3d/bin/mys3d /usr/local/bin/mys3d")
 
