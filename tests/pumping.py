@@ -69,8 +69,11 @@ def is_linear(use: Use, grown: Callable[[int], Text]) -> bool:
         at_most = time.perf_counter() - began
         if at_most <= QUIET_SECONDS or at_most <= GROWTH_MAX * seconds(use, grown(length // 4), 10):
             continue  # further runs of this text could only find a shorter time
-        if seconds(use, text, 3) > QUIET_SECONDS:
-            return any(growth(use, grown, length) <= GROWTH_MAX for _ in range(ATTEMPTS))
+        if (taken := seconds(use, text, 3)) > QUIET_SECONDS:
+            # A bounded repetition such as {0,255} can match the shorter text at once and fail on the longer one. That
+            # is a single step in the time, so the growth is measured beyond it, unless that could take very long.
+            beyond = 4 * length if length == LENGTHS[-1] and taken < LONG_SECONDS else length
+            return any(growth(use, grown, beyond) <= GROWTH_MAX for _ in range(ATTEMPTS))
     return True
 
 

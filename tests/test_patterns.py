@@ -113,7 +113,13 @@ def test_a_pattern_that_tries_all_ways_is_found_out(pattern: str | bytes, way: s
 
 
 @pytest.mark.parametrize(
-    ("pattern", "way"), [(r"\s*+bytes\s*+=\s*+(\d*+)", "fullmatch"), (r"[^,]*,", "match"), ("[a-z]{1,63}[.]", "search")]
+    ("pattern", "way"),
+    [
+        (r"\s*+bytes\s*+=\s*+(\d*+)", "fullmatch"),
+        (r"[^,]*,", "match"),
+        ("[a-z]{1,63}[.]", "search"),
+        ("[a-z]{1,255}[.]", "search"),  # matches a quarter of the longest text at once, but not the whole
+    ],
 )
 def test_a_linear_pattern_is_left_in_peace(pattern: str, way: str) -> None:
     assert costly_text(re.compile(pattern), way) == ""
