@@ -97,6 +97,7 @@ class Placing:
         self._filling: Path | None = None
         self._is_moving = False  # a mirror belongs on a disk of another class
         self._wiped: set[Path] = set()
+        self._filled_too_late: set[Path] = set()  # their disks went out of service during the filling
         self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
         directories = ports.blobs.usage().directories
         self._disks = {path: self._disks_of(path, directories) for path in keeper.current}  # as last seen
@@ -187,6 +188,7 @@ class Placing:
         keeper, sites = self._keeper, await self._describe()
         if sites is None:
             return
+        self._filled_too_late -= {site.path for site in sites}
         usable = [site for site in sites if site.path in keeper.disks and site.path not in keeper.troubles]
         ssds = self._preferred(sites)
         self._mirrors.store.prefer([keeper.place_of(path) for path in ssds])
@@ -198,6 +200,8 @@ class Placing:
         for path in wanted:
             if path not in self._current():
                 await self._fill(path)
+                if path in self._filled_too_late:
+                    return  # it must not replace another mirror, and the next look chooses again
         if surplus := [path for path in self._current() if path not in wanted]:
             await self._give_up(surplus, sites, self._ports.blobs.usage().directories)
             await self._describe()  # with a mirror too many, a start needed more disks than `survive` demands
@@ -217,11 +221,18 @@ class Placing:
         """True for a listed directory whose disk works and is being removed."""
         if place not in self._keeper.disks or place in self._keeper.troubles:
             return False
-        around = place if place == self._home else place.parent
-        inner = [each for each in self._ports.blobs.usage().directories if Path(each.path).is_relative_to(around)]
+        inner = self._blob_directories(place)
         if not inner:
             return place == self._home and not self._uses_home
         return all(each.is_leaving and not each.offline for each in inner)
+
+    def _has_failed(self, place: Path) -> bool:
+        inner = self._blob_directories(place)
+        return place in self._filled_too_late or (bool(inner) and all(each.offline for each in inner))
+
+    def _blob_directories(self, place: Path) -> list[DirectoryUsage]:
+        around = place if place == self._home else place.parent
+        return [each for each in self._ports.blobs.usage().directories if Path(each.path).is_relative_to(around)]
 
     def _has_both_classes(self, sites: Sequence[Site]) -> bool:
         return {self._classes.get(site.path) for site in sites} >= {devices.SSD, devices.HDD}
@@ -354,6 +365,7 @@ class Placing:
 
     async def _fill(self, path: Path) -> None:
         self._filling, sources = path, self._mirrors.places
+        has_blobs = path != self._home or bool(self._blob_directories(path))  # they may be removed meanwhile
         self._wiped.discard(path)
         try:
             (error,) = await _in_time([partial(files.require_list, path)])
@@ -369,16 +381,23 @@ class Placing:
             raise
         finally:
             self._filling = None
-        log.info("the metadata is mirrored to another disk", path=str(path))
+        if has_blobs and all(each.offline for each in self._blob_directories(path)):
+            # A disk that hung has answered again. The mirror's open files would keep it from being unmounted.
+            self._filled_too_late.add(path)
+            self._on_disks_changed()
+        else:
+            log.info("the metadata is mirrored to another disk", path=str(path))
 
     async def _give_up(
         self, paths: Sequence[Path], sites: Sequence[Site], directories: Sequence[DirectoryUsage]
     ) -> None:
-        """Mirrors that are not wanted any more: as many as are too many, and those on a disk that is being removed."""
+        """Drop as many mirrors as are too many, those on a disk that is being removed, and those filled too late."""
         leaving = [Path(each.path) / finding.FOLDER for each in directories if each.is_leaving]
         possible_count = max(1, len(chosen(sites, (), self._home, self._wanted_count)))  # also after a failed filling
-        for path in paths:
-            must_go = path in leaving or (path == self._home and not self._uses_home)
+        for path in sorted(paths, key=lambda path: path not in self._filled_too_late):
+            if [each for each in self._current() if not self._has_failed(each)] == [path]:
+                continue  # all other mirrors are on disks that are out of service
+            must_go = path in (*leaving, *self._filled_too_late) or (path == self._home and not self._uses_home)
             kept_count = possible_count if must_go else self._wanted_count
             if len(self._current()) > kept_count:
                 # A proposal cannot be taken back: if the mirrors that it keeps have failed, the node has none.

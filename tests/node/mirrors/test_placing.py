@@ -6,14 +6,17 @@ from pathlib import Path
 
 import msgspec
 import pytest
+import trio
 
 from mys3d.blobs import identity
 from mys3d.consensus.mirrors.filling import Filling
+from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
 from mys3d.errors import Rejected, Unavailable
 from mys3d.filesystem import devices
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.placing import Placing, Site, chosen
 from mys3d.registry.commands import ChangeSettings
+from tests.blobs.machine import take_offline
 from tests.node.box import until
 
 LARGE = bytes(range(256)) * 100
@@ -21,6 +24,20 @@ LARGE = bytes(range(256)) * 100
 
 def current(node) -> set[Path]:
     return {Path(each.path) for each in node.ports.mirrors().each if each.is_current}
+
+
+def fail_during_next_filling(node, disk: Path, monkeypatch) -> trio.Event:
+    """The event is set when that filling has succeeded all the same."""
+    add, filled = MirrorSet.add, trio.Event()
+
+    async def fail_and_add(mirrors: MirrorSet, place: Place) -> None:
+        monkeypatch.setattr(MirrorSet, "add", add)
+        take_offline(node.ports.blobs.disks, str(disk), "it hung")
+        await add(mirrors, place)
+        filled.set()
+
+    monkeypatch.setattr(MirrorSet, "add", fail_and_add)
+    return filled
 
 
 def test_the_data_directory_comes_first_then_what_is_filled_then_fast_and_empty_disks() -> None:
@@ -94,6 +111,62 @@ async def test_a_disk_that_was_unmounted_after_it_was_chosen_is_not_filled(make_
             await node.placing._fill(spare)
         assert list(box.disks[number - 1].iterdir()) == []
         assert spare not in node.placing._keeper.disks, "the failure of a mirror would be the second at once"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("failing", [0, 1], ids=["data-directory", "other-disk"])
+async def test_a_disk_that_fails_while_it_is_filled_keeps_no_mirror(make_box, monkeypatch, failing: int) -> None:
+    """As when a disk hangs and then answers again. Open files would keep the operator from unmounting it."""
+    box = make_box(2)
+    async with box.running() as node:
+        await until(lambda: len(current(node)) == 2)
+        await box.put("kept", LARGE)
+        filled = fail_during_next_filling(node, box.disks[failing], monkeypatch)
+        await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), "it hung")
+        await until(filled.is_set)
+        await until(lambda: current(node) == {box.places[1 - failing]})
+        await until(lambda: not (box.places[failing] / "cluster.key").exists())
+        assert await box.get("kept") == LARGE
+    async with box.running() as node:
+        await until(lambda: len(current(node)) == 2)
+        assert await box.get("kept") == LARGE
+
+
+@pytest.mark.slow
+async def test_the_only_mirror_does_not_move_to_a_disk_that_fails_while_it_is_filled(make_box, monkeypatch) -> None:
+    box = make_box(2)
+    async with box.running(cluster={"survive": 0}) as node:
+        filled = fail_during_next_filling(node, box.disks[1], monkeypatch)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(lambda: filled.is_set() and len(current(node)) == 1)
+        assert current(node) == {box.places[0]}
+
+
+@pytest.mark.slow
+async def test_a_working_mirror_is_not_dropped_for_one_on_a_failed_disk(make_box, monkeypatch) -> None:
+    box, give_up, decided = make_box(2), Placing._give_up, trio.Event()
+
+    async def fail_first(*arguments) -> None:
+        take_offline(node.ports.blobs.disks, str(box.disks[1]), "it hung")
+        await give_up(*arguments)
+        decided.set()
+
+    async with box.running(cluster={"survive": 0}) as node:
+        monkeypatch.setattr(Placing, "_give_up", fail_first)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(decided.is_set)
+        assert box.places[0] in current(node)
+
+
+@pytest.mark.slow
+async def test_a_working_mirror_outlasts_the_blobs_of_its_disk_until_another_disk_has_one(make_box) -> None:
+    box = make_box(2)
+    async with box.running() as node:
+        await until(lambda: len(current(node)) == 2)
+        take_offline(node.ports.blobs.disks, str(box.disks[1]), "it returns damaged data")
+        assert node.ports.blobs.usage().directories[1].offline
+        await node.placing._look()
+        assert current(node) == set(box.places)
 
 
 @pytest.mark.slow
