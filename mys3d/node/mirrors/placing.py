@@ -395,16 +395,19 @@ class Placing:
         leaving = [Path(each.path) / finding.FOLDER for each in directories if each.is_leaving]
         possible_count = max(1, len(chosen(sites, (), self._home, self._wanted_count)))  # also after a failed filling
         for path in sorted(paths, key=lambda path: path not in self._filled_too_late):
-            if [each for each in self._current() if not self._has_failed(each)] == [path]:
-                continue  # all other mirrors are on disks that are out of service
             must_go = path in (*leaving, *self._filled_too_late) or (path == self._home and not self._uses_home)
             kept_count = possible_count if must_go else self._wanted_count
-            if len(self._current()) > kept_count:
+            if self._is_spare(path, kept_count):
                 # A proposal cannot be taken back: if the mirrors that it keeps have failed, the node has none.
                 await trio.to_thread.run_sync(self._keeper.renew)
-            if len(self._current()) > kept_count and path in self._current():
+            if self._is_spare(path, kept_count):
                 await self._mirrors.drop(self._keeper.place_of(path), NOT_WANTED)
                 await self._wipe([path])
+
+    def _is_spare(self, path: Path, kept_count: int) -> bool:
+        """True if enough mirrors remain without this one, and one of them is on a disk that is in service."""
+        others = [each for each in self._current() if each != path]
+        return path in self._current() and len(others) >= kept_count and not all(map(self._has_failed, others))
 
     async def _wipe(self, paths: Sequence[Path]) -> None:
         """An old mirror has the keys, and metadata that was deleted since."""

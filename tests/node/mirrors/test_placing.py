@@ -14,6 +14,7 @@ from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
 from mys3d.errors import Rejected, Unavailable
 from mys3d.filesystem import devices
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.placing import Placing, Site, chosen
 from mys3d.registry.commands import ChangeSettings
 from tests.blobs.machine import take_offline
@@ -156,6 +157,40 @@ async def test_a_working_mirror_is_not_dropped_for_one_on_a_failed_disk(make_box
         await node.ports.disks.remove(str(box.disks[0]))
         await until(decided.is_set)
         assert box.places[0] in current(node)
+
+
+@pytest.mark.slow
+async def test_a_working_mirror_stays_if_the_other_disk_fails_during_the_last_check(make_box, monkeypatch) -> None:
+    box, give_up, renew, decided = make_box(2), Placing._give_up, Keeper.renew, trio.Event()
+
+    def renew_and_fail(keeper: Keeper) -> None:
+        renew(keeper)
+        trio.from_thread.run_sync(take_offline, node.ports.blobs.disks, str(box.disks[1]), "it hung")
+
+    async def give_up_while_failing(*arguments) -> None:
+        with monkeypatch.context() as patch:
+            patch.setattr(Keeper, "renew", renew_and_fail)
+            await give_up(*arguments)
+        decided.set()
+
+    async with box.running(cluster={"survive": 0}) as node:
+        monkeypatch.setattr(Placing, "_give_up", give_up_while_failing)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(decided.is_set)
+        assert node.ports.blobs.usage().directories[1].offline
+        assert box.places[0] in current(node)
+
+
+@pytest.mark.slow
+async def test_no_mirror_is_dropped_while_all_are_on_failed_disks(make_box) -> None:
+    box = make_box(2)
+    async with box.running() as node:
+        await until(lambda: len(current(node)) == 2)
+        for disk in box.disks:
+            take_offline(node.ports.blobs.disks, str(disk), "it hung")
+        node.placing._filled_too_late.add(box.places[1])
+        await node.placing._give_up([box.places[1]], [], node.ports.blobs.usage().directories)
+        assert current(node) == set(box.places)
 
 
 @pytest.mark.slow
