@@ -11,6 +11,7 @@ import shutil
 import struct
 import subprocess
 import sys
+import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -25,6 +26,7 @@ from tests.released.software import eventually
 SHUTDOWN = 0x8004587D  # EXT4_IOC_SHUTDOWN
 WITHOUT_FLUSHING = 2
 RELEASE_SECONDS = 30.0
+LINGER_SECONDS = 10.0
 BLKIO = Path("/sys/fs/cgroup/blkio")
 SYNC_FILE_RANGE_WRITE = 2
 BLOCK_BYTES = 4096
@@ -83,7 +85,13 @@ class LoopDisk:
         return f" {self.folder} " in Path("/proc/thread-self/mountinfo").read_text()
 
     def unmount(self) -> None:
-        run_tool("umount", str(self.folder))
+        """A gateway has volumes open for reading until it notices that its node was killed."""
+        deadline = time.monotonic() + LINGER_SECONDS
+        while self.is_mounted and time.monotonic() < deadline:
+            if self.try_unmount():
+                return
+            time.sleep(0.02)
+        run_tool("umount", str(self.folder))  # raises with the cause
 
     def try_unmount(self) -> bool:
         """False: a process still has a file of it open."""
