@@ -6,6 +6,7 @@ Law: it never retries. What was not sent did not happen; what was sent and got n
 import select
 import socket
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from hashlib import md5
 from re import DOTALL, findall, search
@@ -93,7 +94,10 @@ class Connection:
         """Send a request that stands in these bytes and return its answer. Raises NotSent, NoAnswer."""
         connection = self._dial()
         try:
-            connection.sendall(data)
+            # A node that refuses an upload early, as for a failed condition, closes without reading a large body.
+            # Its answer has arrived by then (RFC 9112 section 9.5). Without one, the read below fails.
+            with suppress(ConnectionError):
+                connection.sendall(data)
             answer, is_last = _receive(connection, method)
         except OSError as error:
             self.close()

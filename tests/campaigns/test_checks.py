@@ -18,6 +18,7 @@ from tests.campaigns.workload import Plan, Recorder, Workload, wrong_get
 from tests.simulation.linear import Operation
 
 KEYS = Keys("key", "secret-key")
+UNBUFFERED_BYTES = 32 << 20  # more than the buffers of a connection hold
 
 
 @contextmanager
@@ -48,6 +49,16 @@ def test_a_whole_answer_is_read() -> None:
 def test_half_an_answer_is_none(answer: bytes) -> None:
     with server(answer) as port, pytest.raises(NoAnswer):
         Connection("127.0.0.1", port, KEYS).ask("GET", "/b/k")
+
+
+def test_a_refusal_is_read_although_the_body_could_not_be_sent() -> None:
+    with server(b"HTTP/1.1 412 Precondition Failed\r\nConnection: close\r\n\r\n") as port:
+        assert Connection("127.0.0.1", port, KEYS).ask("PUT", "/b/k", body=bytes(UNBUFFERED_BYTES)).status == 412
+
+
+def test_an_upload_that_breaks_off_without_a_refusal_has_no_answer() -> None:
+    with server(b"") as port, pytest.raises(NoAnswer):
+        Connection("127.0.0.1", port, KEYS).ask("PUT", "/b/k", body=bytes(UNBUFFERED_BYTES))
 
 
 def test_what_cannot_be_dialled_was_not_sent() -> None:
