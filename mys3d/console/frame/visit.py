@@ -136,9 +136,10 @@ class Visit:
 
     async def show_list(self, template: str, **values: object) -> Response:
         """The same for a page with many keys, which takes long to draw."""
-        return self._html("".join([each async for each in in_slices(drawing.draw(template, self, values))]), 200)
+        pieces = [each.encode() async for each in in_slices(drawing.draw(template, self, values))]
+        return self._html(b"".join(pieces), 200)
 
-    def _html(self, text: str, code: int) -> Response:
+    def _html(self, text: str | bytes, code: int) -> Response:
         response = Response(text, code, content_type="text/html; charset=utf-8")
         response.headers[_ANSWER] = "content"
         if self.said and not self.is_part:

@@ -87,15 +87,19 @@ def _query(prefix: str, is_deep: bool, count_max: int) -> dict[str, str]:
 
 
 def _text(document: str, name: str) -> str:
-    return document.partition(f"<{name}>")[2].partition("<")[0]
+    tag = f"<{name}>"
+    start = document.find(tag)  # partition would copy megabytes
+    return "" if start < 0 else document[start + len(tag) : document.index("<", start + 1)]
 
 
 async def _rows(document: str) -> list[Row]:
+    # With long keys, finding all matches at once would take several time slices without a pause.
+    entries = (match.groups("") for match in _ROW.finditer(document))
     rows = [
         Row(_decoded(key), int(size or 0), modified, version, etag, latest != "false", kind == "DeleteMarker")
-        async for kind, key, version, latest, modified, etag, size in in_slices(_ROW.findall(document))
+        async for kind, key, version, latest, modified, etag, size in in_slices(entries)
     ]
-    return rows + [Row(_decoded(key), is_folder=True) async for key in in_slices(_FOLDER.findall(document))]
+    return rows + [Row(_decoded(match[1]), is_folder=True) async for match in in_slices(_FOLDER.finditer(document))]
 
 
 def _decoded(key: str) -> str:
