@@ -10,7 +10,7 @@ import re
 import socket
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
@@ -151,6 +151,22 @@ def sweep(cluster: Cluster, requests: Sequence[Costly]) -> list[tuple[float, Out
     return found
 
 
+def best_try(cluster: Cluster, first: Outcome, signed_again: Callable[[], Iterable[Costly]]) -> Outcome:
+    """A request that cannot be sent in a loop gets as many tries as a loop does.
+
+    One try is too few: while threads of the node compute, each stall of this machine counts as the node's own. A try
+    with another answer did other work than the first, and is ignored.
+    """
+    best = first
+    for _ in range(TRIES - 1):
+        if best.held_ms < HELD_MS_MAX:
+            break
+        ((_, again),) = sweep(cluster, [each for each in signed_again() if each.name == first.name])
+        if again.answers == first.answers and again.held_ms < best.held_ms:
+            best = again
+    return best
+
+
 def fresh(place: Place, chosen: Sequence[Sequence[str]]) -> Iterator[list[Costly]]:
     """The requests of these names, signed again every few minutes."""
     by_name: dict[str, Costly] = {}
@@ -222,7 +238,8 @@ def test_no_request_keeps_a_node_from_saying_that_it_lives(
     mixtures = [dice.sample(names, 4) for _ in range(int(os.environ.get("MYS3D_COST_COUNT") or MIXTURES * scale))]
     verdict = Verdict("cost", seed, {"requests, in a loop, mixtures": f"{len(swept)}, {len(alone)}, {len(mixtures)}"})
     for _, outcome in swept:  # the wait of a request that is sent in a loop is judged there, by several tries
-        judge(verdict, replace(outcome, wait=Wait(0, 0)) if outcome.name in names else outcome)
+        once = replace(outcome, wait=Wait(0, 0)) if outcome.name in names else outcome
+        judge(verdict, best_try(cluster, once, partial(everything, place)))
     statuses = Counter(what[:3] for _, outcome in swept for what in outcome.answers)
     verdict.figures["answers"] = str(dict(sorted(statuses.items())))
     report(verdict, "alone", [besiege(cluster, requests, CONNECTIONS) for requests in fresh(place, alone)])
@@ -271,13 +288,14 @@ def test_no_search_keeps_a_node_from_saying_that_it_lives(loopback_cluster: Call
 
     with ThreadPoolExecutor(16) as pool:
         assert set(pool.map(put, SEARCHED_KEYS)) == {200}
-    requests = list(of_searches(port, BUCKET, sign_in(cluster)))
+    searches = partial(of_searches, port, BUCKET, sign_in(cluster))
+    requests = list(searches())
     repeatable = [each for each in requests if each.is_repeatable]
     for seconds, outcome in sweep(cluster, requests):
         assert list(outcome.answers) == ["200"], outcome
         verdict.figures[f"once: {outcome.name}"] = f"{outcome.held_ms:.0f} ms, {seconds:.2f} CPU seconds"
         if all(each.name != outcome.name for each in repeatable):
-            judge(verdict, outcome)
+            judge(verdict, best_try(cluster, outcome, searches))
     outcomes = [besiege(cluster, [each], CONNECTIONS) for each in repeatable]
     report(verdict, "searches", [*outcomes, besiege(cluster, repeatable, CONNECTIONS_MIXED[-1])])
     memory = resident_bytes_max(cluster.nodes[cluster.names[0]].pid) / MIB
