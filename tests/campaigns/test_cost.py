@@ -151,22 +151,6 @@ def sweep(cluster: Cluster, requests: Sequence[Costly]) -> list[tuple[float, Out
     return found
 
 
-def best_try(cluster: Cluster, first: Outcome, signed_again: Callable[[], Iterable[Costly]]) -> Outcome:
-    """A request that cannot be sent in a loop gets as many tries as a loop does.
-
-    One try is too few: while threads of the node compute, each stall of this machine counts as the node's own. A try
-    with another answer did other work than the first, and is ignored.
-    """
-    best = first
-    for _ in range(TRIES - 1):
-        if best.held_ms < HELD_MS_MAX:
-            break
-        ((_, again),) = sweep(cluster, [each for each in signed_again() if each.name == first.name])
-        if again.answers == first.answers and again.held_ms < best.held_ms:
-            best = again
-    return best
-
-
 def fresh(place: Place, chosen: Sequence[Sequence[str]]) -> Iterator[list[Costly]]:
     """The requests of these names, signed again every few minutes."""
     by_name: dict[str, Costly] = {}
@@ -213,6 +197,22 @@ def judge(verdict: Verdict, outcome: Outcome) -> None:
         verdict.problems.append(f"{outcome.name}: held the node for {outcome.held_ms:.0f} ms")
 
 
+def judge_single(verdict: Verdict, cluster: Cluster, first: Outcome, signed: Callable[[], Iterable[Costly]]) -> None:
+    """A request that cannot be sent in a loop gets as many tries as a loop does, each with a new signature.
+
+    One try is too few: while threads of the node compute, each stall of this machine counts as the node's own. A try
+    with another status did other work than the first, so only its answer is judged.
+    """
+    tries, best = [first], first
+    while len(tries) < TRIES and best.held_ms >= HELD_MS_MAX:
+        ((_, again),) = sweep(cluster, [each for each in signed() if each.name == first.name])
+        tries.append(again)
+        verdict.figures[f"tried again: {first.name}"] = ", ".join(f"{each.held_ms:.0f} ms" for each in tries)
+        if again.answers == first.answers and again.held_ms < best.held_ms:
+            best = again
+    judge(verdict, replace(best, answers=sum((each.answers for each in tries), Counter[str]())))
+
+
 def report(verdict: Verdict, what: str, outcomes: Sequence[Outcome]) -> None:
     """Judge all of them; show those that held the node longest."""
     for outcome in outcomes:
@@ -238,8 +238,10 @@ def test_no_request_keeps_a_node_from_saying_that_it_lives(
     mixtures = [dice.sample(names, 4) for _ in range(int(os.environ.get("MYS3D_COST_COUNT") or MIXTURES * scale))]
     verdict = Verdict("cost", seed, {"requests, in a loop, mixtures": f"{len(swept)}, {len(alone)}, {len(mixtures)}"})
     for _, outcome in swept:  # the wait of a request that is sent in a loop is judged there, by several tries
-        once = replace(outcome, wait=Wait(0, 0)) if outcome.name in names else outcome
-        judge(verdict, best_try(cluster, once, partial(everything, place)))
+        if outcome.name in repeatable:
+            judge(verdict, replace(outcome, wait=Wait(0, 0)) if outcome.name in names else outcome)
+        else:
+            judge_single(verdict, cluster, outcome, partial(everything, place))
     statuses = Counter(what[:3] for _, outcome in swept for what in outcome.answers)
     verdict.figures["answers"] = str(dict(sorted(statuses.items())))
     report(verdict, "alone", [besiege(cluster, requests, CONNECTIONS) for requests in fresh(place, alone)])
@@ -295,7 +297,7 @@ def test_no_search_keeps_a_node_from_saying_that_it_lives(loopback_cluster: Call
         assert list(outcome.answers) == ["200"], outcome
         verdict.figures[f"once: {outcome.name}"] = f"{outcome.held_ms:.0f} ms, {seconds:.2f} CPU seconds"
         if all(each.name != outcome.name for each in repeatable):
-            judge(verdict, best_try(cluster, outcome, searches))
+            judge_single(verdict, cluster, outcome, searches)
     outcomes = [besiege(cluster, [each], CONNECTIONS) for each in repeatable]
     report(verdict, "searches", [*outcomes, besiege(cluster, repeatable, CONNECTIONS_MIXED[-1])])
     memory = resident_bytes_max(cluster.nodes[cluster.names[0]].pid) / MIB
@@ -370,6 +372,24 @@ def test_what_a_node_computes_holds_it_and_what_it_waits_for_does_not() -> None:
     computed, waited = watch.waits
     assert computed.held_seconds > 0.15
     assert waited.seconds > 0.15 and waited.held_seconds < 0.1
+
+
+@pytest.mark.parametrize(
+    ("retries", "problems"),
+    [
+        ([("200", 0.01)], []),
+        ([("200", 0.3), ("200", 0.15), ("200", 0.3)], ["call: held the node for 150 ms"]),
+        ([("409", 0.01)] * 3, ["call: held the node for 200 ms"]),
+        ([("500", 0.01), ("200", 0.01)], ["call: answered ['500']"]),
+    ],
+)
+def test_a_retry_excuses_only_a_wait(retries: Any, problems: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    first, *later = (Outcome("call", Wait(held, held), Counter([code])) for code, held in [("200", 0.2), *retries])
+    monkeypatch.setattr(f"{__name__}.sweep", lambda *_: [(0.0, later.pop(0))])
+    verdict = Verdict("cost", 1)
+    judge_single(verdict, None, first, list)
+    assert (verdict.problems, later) == (problems, [])
+    assert verdict.figures["tried again: call"].startswith("200 ms, ")
 
 
 def test_every_document_call_and_page_has_a_costly_request() -> None:
