@@ -151,7 +151,8 @@ async def test_what_is_referenced_is_held_by_a_quorum_at_every_moment(race: Any,
 
 
 async def found(race: Any) -> bool:
-    for seed in range(10):
+    """A seed does not fix the order of trio's tasks, and the rarest bug here shows in only one run of three."""
+    for seed in range(50):
         if (await race(seed)).lacking:
             return True
     return False
