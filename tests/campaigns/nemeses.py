@@ -36,6 +36,11 @@ class Episode:
     def is_partition(self) -> bool:
         return self.kind in ("isolate", "deaf", "mute", "link", "one way")
 
+    @property
+    def cut_off(self) -> set[str]:
+        """The nodes that cannot be part of a majority meanwhile."""
+        return set(self.targets) if self.kind in ("isolate", "deaf", "mute") else set()
+
 
 class Nemeses:
     """Draws episodes and lives through them. After each all is whole again, though nodes may be starting yet."""
@@ -63,13 +68,15 @@ class Nemeses:
     def kinds(self) -> list[str]:
         return list(self._kinds)
 
-    def befall(self, kind: str | None = None) -> Episode:
+    def befall(self, kind: str | None = None, *, at_leader: bool = False) -> Episode:
         """Live through one episode; half of them hit the leader. None: a random kind."""
         weights = [weight for weight, _ in self._kinds.values()]
         chosen = kind or self._dice.choices(self.kinds, weights)[0]
         target = self._dice.choice(self._cluster.names)
-        if self._dice.random() < 0.5:
-            target = self._cluster.leader() or target
+        if at_leader or self._dice.random() < 0.5:
+            leader = self._cluster.leader()
+            assert leader or not at_leader, "status names no leader"
+            target = leader or target
         began = time.monotonic()
         self._kinds[chosen][1](target)
         self.episodes.append(Episode(chosen, (target,), began, time.monotonic()))

@@ -12,7 +12,7 @@ import pytest
 from tests.campaigns.checks import Verdict, judge, longest_gap, sweep
 from tests.campaigns.client import Connection
 from tests.campaigns.cluster import BUCKET, KEYS, SHORT_LOG, Cluster
-from tests.campaigns.nemeses import Nemeses
+from tests.campaigns.nemeses import Episode, Nemeses
 from tests.campaigns.workload import Plan, Workload
 from tests.campaigns.world import World
 
@@ -61,11 +61,26 @@ def outages(workload: Workload, nemeses: Nemeses) -> dict[str, list[float]]:
     return found
 
 
+def partitions_with_a_majority(workload: Workload, episodes: list[Episode], names: list[str]) -> list[Episode]:
+    """The partitions that began after all nodes that they do not cut off had caught up.
+
+    Episodes follow closely on purpose. A node that is still starting, or fetching a snapshot from the leader that is
+    now cut off, cannot store entries, so such a partition may leave no majority.
+    """
+    found, since = [], workload.began
+    for episode in episodes:
+        if episode.is_partition and set(names) - episode.cut_off <= workload.nodes_serving(since, episode.began):
+            found.append(episode)
+        since = episode.ended
+    return found
+
+
 def run(world: World, requests: int, seed: int) -> None:
     cluster, nemeses = world.cluster, Nemeses(world, Random(seed))
     verdict = Verdict(f"chaos, {len(cluster.names)} nodes", seed)
     with Workload(cluster, Plan(seed)) as workload:
         cluster.wait(2)
+        nemeses.befall("isolate", at_leader=True)  # in a healthy cluster, so that every run times a failover
         for kind in nemeses.kinds:
             nemeses.befall(kind)
         while workload.requests_count < requests:
@@ -87,9 +102,15 @@ def run(world: World, requests: int, seed: int) -> None:
         "healthy after the last": f"{healed:.1f} s",
         "read back at the end": f"{len(final.operations):,}, through every node",
     }
-    for episode in nemeses.episodes:
+    timed = partitions_with_a_majority(workload, nemeses.episodes, cluster.names)
+    partitions_count = sum(episode.is_partition for episode in nemeses.episodes)
+    timed_kinds = ", ".join(f"{count} {kind}" for kind, count in Counter(each.kind for each in timed).items())
+    verdict.figures["partitions with a majority"] = f"{len(timed)} of {partitions_count}: {timed_kinds}"
+    if nemeses.episodes[0] not in timed:
+        verdict.problems.append("a follower served no request before the first partition")
+    for episode in timed:
         gap = longest_gap(workload.acknowledged_times(), episode.began, episode.ended)
-        if episode.is_partition and gap > MAJORITY_SECONDS:
+        if gap > MAJORITY_SECONDS:
             verdict.problems.append(f"{episode.kind} of {episode.targets}: {gap:.1f} s without a write")
     verdict.conclude()
 

@@ -14,6 +14,8 @@ import pytest
 from tests.campaigns.checks import Verdict, histories, judge, longest_gap, percentile
 from tests.campaigns.client import Answer, Connection, Keys, NoAnswer, NotSent
 from tests.campaigns.cluster import Cluster, Place
+from tests.campaigns.nemeses import Episode
+from tests.campaigns.test_chaos import partitions_with_a_majority
 from tests.campaigns.workload import Plan, Recorder, Workload, wrong_get
 from tests.simulation.linear import Operation
 
@@ -117,6 +119,25 @@ def test_gaps_and_percentiles() -> None:
     assert longest_gap([], 0.0, 3.0) == 3.0
     assert percentile([], 50) == 0.0
     assert percentile(range(100), 99) == 99
+
+
+@pytest.mark.parametrize(
+    ("kind", "target", "called", "returned", "is_timed"),
+    [
+        ("mute", "n2", 10.5, 10.9, True),
+        ("mute", "n2", 10.5, 18.0, False),  # n3 was still catching up
+        ("mute", "n2", 9.0, 10.9, False),  # a request from before the healing proves nothing
+        ("mute", "n3", 10.5, 18.0, True),  # the majority does not need n3
+        ("link", "n3", 10.5, 18.0, False),
+        ("pause", "n2", 10.5, 10.9, False),
+    ],
+)
+def test_a_partition_is_timed_if_its_majority_had_caught_up(
+    kind: str, target: str, called: float, returned: float, is_timed: bool
+) -> None:
+    workload = workload_of(Recorder(served=[("n1", 10.1, 10.2), ("n2", 10.1, 10.2), ("n3", called, returned)]))
+    episodes = [Episode("kill", ("n3",), 2.0, 10.0), Episode(kind, (target,), 11.0, 17.0)]
+    assert partitions_with_a_majority(workload, episodes, ["n1", "n2", "n3"]) == (episodes[1:] if is_timed else [])
 
 
 def test_histories_are_joined_by_key() -> None:

@@ -43,6 +43,7 @@ class Recorder:
 
     operations: list[tuple[str, Operation]] = field(default_factory=list)  # (key, what was done and answered)
     acknowledged: list[float] = field(default_factory=list)  # when each write was acknowledged
+    served: list[tuple[str, float, float]] = field(default_factory=list)  # (node, called, returned) of each 2xx
     answers: Counter[str] = field(default_factory=Counter)  # "put 200", "get 503 SlowDown", "delete unknown"...
     unexpected: list[str] = field(default_factory=list)  # answers that S3 or we do not allow
     wrong: list[str] = field(default_factory=list)  # bytes served under another etag than theirs
@@ -145,6 +146,8 @@ class Client(threading.Thread):
         returned = time.monotonic()
         self.recorder.answers[f"{what} {answer.status} {answer.code}".strip()] += 1
         self.recorder.latencies.append(returned - called)
+        if answer.status < 300:
+            self.recorder.served.append((name, called, returned))
         if answer.status == 503:
             self.recorder.last_failure = f"{what} at {name} after {returned - called:.1f} s: {answer.body[:500]!r}"
             self._halt.wait(RETRY_SECONDS)
@@ -313,6 +316,11 @@ class Workload:
     @property
     def keys(self) -> list[str]:
         return sorted({key for recorder in self.recorders for key, _ in recorder.operations})
+
+    def nodes_serving(self, start: float, stop: float) -> set[str]:
+        """The nodes that served a whole request in [start, stop], which a node only does when it has caught up."""
+        served = (each for recorder in self.recorders + self.also for each in list(recorder.served))
+        return {name for name, called, returned in served if start <= called and returned <= stop}
 
     def acknowledged_times(self) -> list[float]:
         return sorted(moment for recorder in self.recorders for moment in list(recorder.acknowledged))
