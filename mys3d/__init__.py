@@ -3,4 +3,4 @@
 The house and its floors are described in docs/architecture.md.
 """
 
-__version__ = "0.13.0"
+__version__ = "0.14.0"

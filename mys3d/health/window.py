@@ -16,7 +16,7 @@ from mys3d.health.states import WindowState
 from mys3d.messages import Message, Remedy
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.ports import NodeStatus
-from mys3d.registry.levels import LEVEL
+from mys3d.registry.members import MAINTENANCE_WINDOWS
 
 TOO_SHORT: Final = Template(
     "window-too-short",
@@ -51,7 +51,7 @@ def window_state(reports: Reports, now: int) -> WindowState | None:
     """None: there is no window, and no reason to suggest one."""
     window, text = reports.settings.window, reports.settings.maintenance_window
     if window is None:
-        can_be_set = all(member.level >= LEVEL for member in reports.members)
+        can_be_set = all(member.level >= MAINTENANCE_WINDOWS for member in reports.members)
         if not can_be_set or not any(map(_has_hard_disks, reports.answers.values())):
             return None
         return WindowState("", Message("status.window-suggested", window=f"02:00-06:00 {machine_zone()}"))

@@ -402,8 +402,25 @@ _FOURTH: Final[Mapping[str, int]] = {
     "UpdateMember": 14,
     "Wanted": 3,
 }
-# Of all earlier levels. Release 0.1 has level 1, release 0.2 level 2, and release 0.12 level 3.
-FROZEN: Final[tuple[Mapping[str, int], ...]] = (_FIRST, _SECOND, _THIRD, _FOURTH)
+_FIFTH: Final[Mapping[str, int]] = {
+    **_FOURTH,
+    "AppendObject": 13,
+    "Appending": 5,
+    "ApplyPendingSchedule": 1,
+    "ChangeSettings": 18,
+    "CreateLockedSnapshot": 3,
+    "FinishRun": 5,
+    "LinkSavedRows": 1,
+    "LockSnapshot": 4,
+    "Precondition": 6,
+    "ReleaseSnapshots": 2,
+    "Schedule": 20,
+    "SetProtectedSchedule": 4,
+    "SetSnapshotSchedule": 6,
+    "TakeScheduledSnapshot": 5,
+}
+# Of all earlier levels. Release 0.1 has level 1, release 0.2 level 2, release 0.12 level 3, and release 0.13 level 4.
+FROZEN: Final[tuple[Mapping[str, int], ...]] = (_FIRST, _SECOND, _THIRD, _FOURTH, _FIFTH)
 LEVEL: Final = len(FROZEN)  # of this software
 _ONCE_REFUSED: Final = frozenset((CompleteUpload, PutPolicy, RenameGroup, SetRights))  # see `fault_of_before`
 

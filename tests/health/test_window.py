@@ -45,7 +45,7 @@ def test_a_window_is_suggested_only_for_hard_disks_and_once_it_can_be_set():
     suggested = f"02:00-06:00 {machine_zone()}"
     assert f"`mys3d settings maintenance_window='{suggested}'`" in str(window_state(state("", **hard), 0).sentence)
     assert window_mistake(suggested) is None and problems_of(state("", **hard), 0) == []
-    assert window_state(state("", **fast), 0) is window_state(state("", level=LEVEL - 1, **hard), 0) is None
+    assert window_state(state("", **fast), 0) is window_state(state("", level=3, **hard), 0) is None
 
 
 @pytest.mark.parametrize(("hours", "longer"), [(57, "23:00-05:00 UTC"), (250, "23:00-22:00 UTC"), (300, "")])

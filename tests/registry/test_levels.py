@@ -68,7 +68,7 @@ def test_commands_of_the_second_level_need_no_higher_one_and_newer_ones_do():
         """A command that only the current level knows."""
 
     assert level_of(CompleteUpload(2, "k", 9, 1, (), 0, "e", ())) == 1
-    assert level_of(Newer()) == LEVEL == 4
+    assert level_of(Newer()) == LEVEL == 5
 
 
 def test_the_window_and_disk_tiering_need_the_fourth_level():
