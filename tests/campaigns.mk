@@ -22,7 +22,7 @@ release-check: ## Run every proof on this commit, or continue doing so; ONLY=tes
 
 campaign-tools: ## Install the programs that the campaigns for root need (root, Debian)
 	apt-get install -y iproute2 iptables e2fsprogs xfsprogs btrfs-progs util-linux fuse3 strace buildah \
-		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio
+		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio faketime
 
 ##@ Campaigns: nodes and networks fail
 

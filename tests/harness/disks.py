@@ -1,0 +1,109 @@
+"""Build a file system in a file, and mount it over a loop device. Mounting needs root.
+
+Invariant: a mount never gives back the file system of an earlier mount that the kernel still holds.
+"""
+
+import fcntl
+import os
+import struct
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from tests.harness.waiting import NotInTime, eventually
+
+SHUTDOWN: Final = 0x8004587D  # EXT4_IOC_SHUTDOWN
+WITHOUT_FLUSHING: Final = 2
+RELEASE_SECONDS: Final = 30.0
+LINGER_SECONDS: Final = 10.0
+
+
+class NotHere(Exception):
+    """This machine lacks a program or a privilege that the test needs. The test skips with this reason."""
+
+
+def make_image(image: Path, size_bytes: int, kind: str = "ext4", *options: str) -> None:
+    """Replace `image` with a sparse file that holds an empty file system. `options` go to mkfs. Raises NotHere."""
+    image.unlink(missing_ok=True)
+    with image.open("wb") as file:
+        file.truncate(size_bytes)
+    _run(f"mkfs.{kind}", *options, image)
+
+
+class LoopDisk:
+    """A mounted image. The constructor raises NotHere where none can be made or mounted."""
+
+    options = "loop"
+
+    def __init__(self, image: Path, folder: Path, size_bytes: int, kind: str = "ext4", driver: str = "auto") -> None:
+        """`kind` chooses mkfs, and `driver` is the type for `mount`, such as `exfat-fuse`."""
+        self.image = image
+        self.folder = folder
+        self.size_bytes = size_bytes
+        self.kind = kind
+        self.driver = driver
+        folder.mkdir(parents=True, exist_ok=True)
+        self.renew()
+
+    def renew(self) -> None:
+        """Mount a new, empty disk in place of this one, which is unmounted."""
+        make_image(self.image, self.size_bytes, self.kind)
+        self.mount()
+
+    def mount(self) -> None:
+        """Mount it afresh.
+
+        The kernel may hold a file system for a moment after `umount`. `mount` would then reuse its loop device, and
+        give back the same one: shut down, or with all that it had not written.
+        """
+        eventually(lambda: not _run("losetup", "-j", self.image), RELEASE_SECONDS, f"{self.image} is released", 0.02)
+        try:
+            _run("mount", "-t", self.driver, "-o", self.options, self.image, self.folder)
+        except OSError as error:
+            raise NotHere(f"a loop device cannot be mounted here: {error}") from error
+        os.listdir(self.folder)  # raises EIO if it is still shut down
+
+    @property
+    def is_mounted(self) -> bool:
+        point = str(self.folder).replace(" ", "\\040")
+        return f" {point} " in Path("/proc/thread-self/mountinfo").read_text()
+
+    def unmount(self) -> None:
+        """Unmount it, with patience: a gateway has volumes open until it notices that its node was killed."""
+        with suppress(NotInTime):
+            eventually(self.try_unmount, LINGER_SECONDS if self.is_mounted else 0, "it is unmounted", 0.02)
+            return
+        _run("umount", self.folder)  # raises with the cause
+
+    def try_unmount(self) -> bool:
+        """False: a process still has a file of it open."""
+        return subprocess.run(["umount", self.folder], capture_output=True, check=False).returncode == 0
+
+    def detach(self) -> None:
+        """Unmount it lazily: its paths are gone, and open files continue to work."""
+        _run("umount", "--lazy", self.folder)
+
+    def fail(self) -> None:
+        """Lose what was not written yet, and answer further calls with EIO. Only ext4 and XFS can."""
+        descriptor = os.open(self.folder, os.O_RDONLY)
+        try:
+            fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
+        finally:
+            os.close(descriptor)
+
+    def cut_power(self) -> None:
+        """Lose what was not written yet. Kill the processes first, because a sync in flight may return 0."""
+        self.fail()
+        self.unmount()
+        self.mount()
+
+
+def _run(*words: object) -> str:
+    try:
+        done = subprocess.run(list(map(str, words)), capture_output=True, text=True, check=False)
+    except FileNotFoundError as error:
+        raise NotHere(f"needs {words[0]}") from error
+    if done.returncode != 0:
+        raise OSError(f"{' '.join(map(str, words))}: {done.stderr.strip()}")
+    return done.stdout
