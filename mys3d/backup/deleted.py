@@ -25,7 +25,7 @@ _END: Final = b"\xff" * 8
 
 def is_backed_up(key: bytes) -> bool:
     """True for a row that belongs into a backup."""
-    return refounding.belongs(key) and key[:1] not in _STORAGE
+    return refounding.belongs(key) and key[:1] not in _STORAGE and key != keys.TIMELINE
 
 
 def backed_up_rows(rows: Reader) -> Iterator[tuple[bytes, bytes]]:

@@ -328,6 +328,9 @@ backup_chunk_bytes_max: Final = 8 * MIB  # The size of one metadata file of a ba
 # A backup that has not renewed its lock for this long counts as dead, as in restic.
 backup_lock_seconds: Final = 1800.0
 backup_lock_renewal_seconds: Final = 60.0  # The interval at which a backup renews its lock.
+# Terms with backups that a cluster remembers. A destination that it has not used in any of them gets a new series.
+timeline_stages_max: Final = 512
+timeline_recoveries_max: Final = 16  # Recoveries that a cluster remembers. They fit into the request of a join.
 backup_reread_days: Final = 90  # By default, backups verify all older files within this time, a share in each run.
 # The least that a run verifies, so that a small destination is read every time.
 backup_reread_bytes_min: Final = 64 * MIB

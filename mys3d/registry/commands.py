@@ -102,6 +102,7 @@ from mys3d.registry.snapshots import (
     SweepSnapshots,
 )
 from mys3d.registry.targets import PutTarget, RemoveTarget, ResealTarget
+from mys3d.registry.timeline import NoteBackup
 from mys3d.registry.trash import PurgeObjects, SetTrash
 from mys3d.registry.undo import UndoBucket, UndoObject
 from mys3d.registry.uploads import AbortUpload, CompleteUpload, CreateUpload, PutPart
@@ -159,6 +160,7 @@ Command = (
     | RenewRun
     | FinishRun
     | RecordBackup
+    | NoteBackup
     | PutTarget
     | RemoveTarget
     | ResealTarget
@@ -353,6 +355,7 @@ __all__ = [
     "LockSnapshot",
     "LockVersion",
     "MarkReplica",
+    "NoteBackup",
     "NoteKeyUses",
     "NoteNotImported",
     "NoteTrouble",

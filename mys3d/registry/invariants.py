@@ -38,6 +38,7 @@ from mys3d.registry import (
     snapshot_schedules,
     snapshots,
     targets,
+    timeline,
     trash,
     uploads,
     usage,
@@ -50,7 +51,7 @@ from mys3d.registry.transaction import Reader
 _SINGLES: Final = (
     keys.APPLIED, keys.CLUSTER, keys.GC_EPOCH, keys.GC_HOLD, keys.HOMES, keys.KEYRING, keys.LAYOUT, keys.NOW,
     keys.VOTERS, keys.CARRIED_QUEUE, keys.SINGLE_MACHINE, keys.OPEN_LIST, keys.CODING_TABLES, keys.CODING_STATE,
-    keys.CODED_TOTALS,
+    keys.CODED_TOTALS, keys.TIMELINE,
 )  # fmt: skip
 _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.BODIES: 9,
@@ -144,6 +145,7 @@ def _all(reader: Reader) -> Iterator[str]:
         outbox.check_outbox,
         targets.check_targets,
         schedules.check_schedules,
+        timeline.check_timeline,
         buckets.check_owners,
         entries.check_outcomes,
     )

@@ -6,6 +6,7 @@ verified.
 """
 
 from collections.abc import Sequence
+from typing import Final
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -17,8 +18,10 @@ from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, Instant
 from mys3d.ports import Ports, SnapshotOffer, WireListener
-from mys3d.registry import queries
-from mys3d.registry.commands import BumpGcEpoch
+from mys3d.registry import members, queries, timeline
+from mys3d.registry.commands import BumpGcEpoch, NoteBackup
+
+_TOKEN_BYTES: Final = 8
 
 
 @handles(calls.HoldBackup)
@@ -29,6 +32,8 @@ async def hold(ports: Ports, rows: WireListener, request: calls.HoldBackup) -> c
     await ports.registry.propose(BumpGcEpoch(epoch, until))
     if not request.freezes:
         return calls.BackupHold(limits.gc_hold_ms_max // 1000)
+    if members.lowest_level(ports.registry.view()) >= timeline.LEVEL:
+        await ports.registry.propose(NoteBackup(ports.entropy.token(_TOKEN_BYTES).hex()))
     offer: SnapshotOffer = await rows.on_open_snapshot(await ports.registry.barrier())
     files = [(file.name, file.length) for file in offer.files]
     return calls.BackupHold(limits.gc_hold_ms_max // 1000, offer.id, offer.index, files)

@@ -33,7 +33,7 @@ from mys3d.node.offline.sources import Source
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 from mys3d.ports import Clock, Entropy
-from mys3d.registry import carried, keys, queries
+from mys3d.registry import carried, keys, queries, timeline
 from mys3d.registry.cluster import not_returned
 from mys3d.registry.outcomes import Effects
 from mys3d.registry.transaction import Overlay, Reader
@@ -122,7 +122,9 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
                 return found.sealed_secret if sealed is None else sealed  # it could not be opened before either
 
             index, term = queries.applied(rows)
-            belonging = (row for row in rows.scan(b"", _END) if refounding.belongs(row[0]))
+            noted = Overlay(rows)
+            timeline.note_recovery(noted, identity.node)
+            belonging = (row for row in noted.scan(b"", _END) if refounding.belongs(row[0]))
             kept = refounding.with_targets(belonging, vault, openers, entropy)
             others = {each.name for each in queries.members(rows) if each.id != before.node and not each.is_witness}
             names = _bounded([*sorted(others), *not_returned(rows)])
