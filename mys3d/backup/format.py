@@ -5,6 +5,7 @@ every backup that uses it. A manifest names everything that its backup needs. do
 """
 
 import re
+import time
 import zlib
 from collections.abc import Iterable, Iterator
 from typing import Final, TypeVar
@@ -16,9 +17,11 @@ from mys3d import limits
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
+from mys3d.model.timeline import Timeline
 from mys3d.runtime.decoding import decode_json, decode_msgpack
 
 FORMAT: Final = 1
+NAME_FORMAT: Final = "%Y%m%dT%H%M%SZ"
 HEAD: Final = "mys3d-backup"  # says what the place is
 HEAD_BYTES: Final = b"mys3d backup 1\n"
 BACKUPS: Final = "backups/"
@@ -52,6 +55,15 @@ class Secrets(msgspec.Struct, frozen=True):
     sealed: bytes
 
 
+class History(msgspec.Struct, frozen=True):
+    """Which history of its cluster a backup belongs to."""
+
+    series: str
+    timeline: Timeline  # its last stage is that of this backup
+    branch: str = ""  # changes when a node starts as a copy beside its original, or with --accept-data-loss
+    takes_over: str = ""  # the cluster's backups without a history belong to this series, up to this name
+
+
 class Manifest(msgspec.Struct, frozen=True):
     """One backup."""
 
@@ -72,6 +84,7 @@ class Manifest(msgspec.Struct, frozen=True):
     lost: tuple[str, ...] = ()  # blobs that no node could read
     has_copies: bool = False  # True: this manifest, its row files and all indexes were written twice
     reread_until: str = ""  # the name of the last older file that this run read again; the next run continues there
+    history: History | None = None  # None: the cluster was below level 5
 
 
 class Pack(msgspec.Struct, frozen=True, array_like=True):
@@ -96,6 +109,11 @@ def named(data: bytes) -> str:
 def place(folder: str, name: str) -> str:
     """Packs and rows lie in 256 folders."""
     return f"{folder}{name[:2]}/{name}"
+
+
+def name_at(moment: float) -> str:
+    """The name of a backup that begins then. `moment`: seconds since 1970."""
+    return time.strftime(NAME_FORMAT, time.gmtime(moment))
 
 
 def manifest_file(name: str) -> str:

@@ -2,6 +2,8 @@
 
 Law: nothing is removed while a backup is made into the same place, because that backup relies on existing files. Each
 run writes its lock first, and then looks for others: of two that begin together at least one sees the other.
+A lock is dead only if it is old both by the clocks of the two machines and by that of the destination. A run that
+removes deletes such a lock before it ignores it, so its owner gives up if it is alive after all.
 """
 
 import os
@@ -39,6 +41,7 @@ class Lock:
     def __init__(self, place: Place, work: Work) -> None:
         self.name: Final = f"{LOCKS}{work}-{os.urandom(8).hex()}"
         self.place: Final = place
+        self._work: Final = work
         self.backup = ""  # the name that this run claims
         self._said_at: float | None = None  # None: not yet
 
@@ -62,8 +65,7 @@ class Lock:
 
     def claims(self) -> dict[str, str]:
         """The names that other live runs have announced, by lock file. Raises Unavailable."""
-        locks = locks_in(self.place, "copying")
-        return {each.file: each.backup for each in locks if each.file != self.name and each.is_live}
+        return {each.file: each.backup for each in self.other_locks("copying") if each.is_live}
 
     def _write(self, now: float) -> None:
         self.place.put(self.name, msgspec.json.encode(_Sign(now, socket.gethostname(), self.backup)))
@@ -84,48 +86,55 @@ class Lock:
 
         Raises Unavailable.
         """
-        locks = locks_in(self.place, work)
-        return [f"{each.host} ({each.file})" for each in locks if each.file != self.name and each.is_live]
+        locks = self.other_locks(work)
+        if self._work == "removing" and not all(each.is_live for each in locks):
+            for each in locks:
+                if not each.is_live:
+                    self.place.remove(each.file)
+            locks = [each._replace(is_live=True) for each in self.other_locks(work)]  # they were written again
+        return [f"{each.host} ({each.file})" for each in locks if each.is_live]
+
+    def other_locks(self, work: str = "") -> list["LockFile"]:
+        """All but this one, or those of one kind. Raises Unavailable."""
+        listed = self.place.files(LOCKS)
+        own = listed.pop(self.name, None)  # its date is the present by the clock of the destination
+        found = ((file, info, self.place.get(file)) for file, info in listed.items() if file.startswith(LOCKS + work))
+        return [_judged(file, _sign_in(data), info, own) for file, info, data in found if data is not None]
 
 
 class LockFile(NamedTuple):
     file: str
     host: str
     is_live: bool
-    is_damaged: bool
     backup: str = ""
 
 
-def locks_in(place: Place, work: str = "") -> Iterator[LockFile]:
-    """All locks, or those of one kind. Raises Unavailable."""
-    for file, info in place.files(LOCKS).items():
-        data = place.get(file) if file.startswith(LOCKS + work) else None
-        if data is not None:
-            yield _read(file, data, info)
+def damaged_locks(place: Place) -> list[str]:
+    """Raises Unavailable."""
+    return [file for file in place.names(LOCKS) if (data := place.get(file)) is not None and _sign_in(data) is None]
 
 
-def _read(file: str, data: bytes, info: FileInfo) -> LockFile:
-    """A damaged lock may belong to a live run, so it counts by the date of its file."""
-    now = time.time()
-    with suppress(msgspec.DecodeError, UnicodeDecodeError):
-        sign = decode_json(data, _Sign)
-        if sign.at < now + limits.backup_lock_seconds:
-            is_live = now - sign.at < limits.backup_lock_seconds
-            return LockFile(file, sign.host, is_live, is_damaged=False, backup=sign.backup)
-    return LockFile(
-        file,
-        str(Message("backups.unknown-run")),
-        abs(now - info.modified_at) < limits.backup_lock_seconds,
-        is_damaged=True,
-    )
+def _sign_in(data: bytes) -> _Sign | None:
+    try:
+        return decode_json(data, _Sign)
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        return None
 
 
-def remove_dead_locks(place: Place) -> None:
+def _judged(file: str, sign: _Sign | None, info: FileInfo, own: FileInfo | None) -> LockFile:
+    """A damaged lock may belong to a live run. One from the far future was left before a clock was corrected."""
+    is_recent = own is None or abs(own.modified_at - info.modified_at) < limits.backup_lock_seconds
+    if sign is None:
+        return LockFile(file, str(Message("backups.unknown-run")), is_recent)
+    return LockFile(file, sign.host, is_recent or abs(time.time() - sign.at) < limits.backup_lock_seconds, sign.backup)
+
+
+def remove_dead_locks(lock: Lock) -> None:
     """As far as the destination allows it: a key that may not delete can still make backups."""
     with suppress(Unavailable):
-        for each in locks_in(place):
+        for each in lock.other_locks():
             if not each.is_live:
-                place.remove(each.file)
+                lock.place.remove(each.file)
 
 
 @contextmanager

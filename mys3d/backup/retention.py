@@ -1,7 +1,8 @@
 """Decides which backups `--keep` removes.        Floor: backup. Called by: cli.
 
 Law: a backup is removed only when a newer one stays that is at least as good: it is complete, and everything that it
-needs beyond the removed one was read or written in this run. Backups that are known to be incomplete do not count.
+needs beyond the removed one was read or written in this run. Backups that are known to be incomplete do not count, and
+neither do those of another series, or those that are dated before the one that would be removed.
 """
 
 import base64
@@ -9,7 +10,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from mys3d.backup import files
+from mys3d.backup import files, series
 from mys3d.backup import format as form
 from mys3d.backup.blob_list import BlobList
 from mys3d.backup.catalog import Catalog
@@ -20,7 +21,8 @@ from mys3d.backup.lock import locked
 from mys3d.backup.manifests import Backups, backups_in, manifests_in, needed_blobs
 from mys3d.backup.places import Place
 from mys3d.backup.pruning import Pruning, spare_bytes
-from mys3d.registry import queries
+from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.registry.transaction import Reader
 
 
@@ -35,6 +37,7 @@ class Removal:
     held_for: tuple[str, ...] = ()  # damaged backups, for which everything stays that they might need
     cleared: tuple[str, ...] = ()  # all files that were removed
     is_new_complete: bool = True  # False: the backup that was just made needs damaged files
+    dated_later: tuple[str, ...] = ()  # backups that stay only because the newer ones have earlier dates
 
 
 def keep_newest(place: Place, made: Manifest, keep: int, verified: Collection[str] = ()) -> Removal:
@@ -77,6 +80,7 @@ def keep_newest(place: Place, made: Manifest, keep: int, verified: Collection[st
             held_for=tuple(pruning.held_for),
             cleared=(*map(form.manifest_file, names), *pruning.removed),
             is_new_complete=is_complete,
+            dated_later=tuple(judge.dated_later),
         )
 
 
@@ -94,21 +98,35 @@ def remove_replaced(place: Place) -> list[str]:
         return pruning.removed
 
 
-def foresee(place: Place, rows: Reader, keep: int, *, has_blobs: bool) -> Removal:
-    """What `keep_newest` would remove after a backup of these rows, unless it finds damage.
+def remove_backups(place: Place, names: Sequence[str]) -> Removal:
+    """Remove these backups, and what only they needed. Raises Unavailable, NewerBackup."""
+    with locked(place, "removing") as lock:
+        if others := lock.others("removing"):
+            raise Unavailable(Message("backups.being-pruned", other=others[0]))
+        _all_known(place, lock.renew)
+        for name in names:
+            lock.renew()
+            files.remove_pair(place, form.manifest_file(name))
+        if others := lock.others():
+            return Removal(list(names), 0, others[0])
+        pruning = Pruning(place, Catalog(place, lock.renew), lock.renew)
+        removed_bytes = pruning.run(_all_known(place, lock.renew))
+        return Removal(list(names), removed_bytes, held_for=tuple(pruning.held_for))
+
+
+def foresee(place: Place, rows: Reader, planned: Manifest, keep: int) -> Removal:
+    """What `keep_newest` would remove after the planned backup of these rows, unless it finds damage.
 
     Raises Unavailable, NewerBackup.
     """
-    cluster = queries.cluster(rows)
-    assert cluster is not None, "a cluster that serves has an id"
     backups, catalog = _all_known(place, files.no_renewal), Catalog(place)
     judge = _Judge(place, catalog, files.no_renewal)
-    series = _series(backups, cluster.cluster_id, has_blobs, queries.applied(rows)[0])
-    _, old = _split(series, keep - 1, judge.seems_good)
+    newest_first = [planned, *series.before([*backups.readable, planned], planned)]
+    _, old, later = _split(newest_first, keep, lambda each: each is planned or judge.seems_good(each))
     staying = [each for each in backups.readable if each not in old]
     needed = BlobList(needed_blobs(place, staying, files.no_renewal, set(), named_blobs(rows)))
     size = 0 if backups.unreadable else spare_bytes(catalog, needed)
-    return Removal(sorted(each.name for each in old), size, held_for=tuple(backups.unreadable))
+    return Removal(sorted(each.name for each in old), size, held_for=tuple(backups.unreadable), dated_later=later)
 
 
 def _all_known(place: Place, renew: Renew) -> Backups:
@@ -119,23 +137,23 @@ def _all_known(place: Place, renew: Renew) -> Backups:
     return backups
 
 
-def _series(backups: Backups, cluster_id: bytes, has_blobs: bool, index: int) -> list[Manifest]:
-    """A cluster's backups up to this log index, newest first; those with and without blobs are counted apart."""
-    alike = (each for each in backups.readable[::-1] if (each.cluster_id, each.has_blobs) == (cluster_id, has_blobs))
-    return [each for each in alike if each.index <= index]
-
-
 def _split(
-    series: Sequence[Manifest], keep: int, is_good: Callable[[Manifest], bool]
-) -> tuple[list[Manifest], Sequence[Manifest]]:
-    """The first `keep` good backups, and all that come after them."""
-    good: list[Manifest] = []
-    for position, manifest in enumerate(series):
-        if len(good) == keep:
-            return good, series[position:]
+    newest_first: Sequence[Manifest], keep: int, is_good: Callable[[Manifest], bool]
+) -> tuple[list[Manifest], list[Manifest], tuple[str, ...]]:
+    """The first `keep` good backups, those that can be removed, and the names of those that stay for their dates.
+
+    A backup is removed once `keep` good ones stay that are newer both by their order and by their dates.
+    """
+    good, old, later = list[Manifest](), list[Manifest](), list[str]()
+    for manifest in newest_first:
+        if sum(each.taken_at >= manifest.taken_at for each in good) >= keep:
+            old.append(manifest)
+            continue
+        if len(good) >= keep:
+            later.append(manifest.name)
         if is_good(manifest):
             good.append(manifest)
-    return good, ()
+    return good[:keep], old, tuple(later)
 
 
 class _Judge:
@@ -143,22 +161,22 @@ class _Judge:
 
     def __init__(self, place: Place, catalog: Catalog, renew: Renew) -> None:
         self.lost_files: Final = set[str]()  # row files that the new backup relied on in vain
+        self.dated_later: Sequence[str] = ()
         self._place: Final = place
         self._catalog: Final = catalog
         self._renew: Final = renew
         self._bad: Final = set[str]()
 
     def outdated(self, backups: Backups, made: Manifest, keep: int) -> list[str]:
-        """The names of the backups to remove. `made` counts as the newest, even if the clock was set back.
+        """The names of the backups to remove. `made` counts as the newest.
 
         A later state of the cluster, which another run has written meanwhile, stays and does not count, whatever its
         name is.
         """
-        others = _series(backups, made.cluster_id, made.has_blobs, made.index)
-        series = [made, *(each for each in others if each != made)]
+        newest_first = [made, *series.before(backups.readable, made)]
         while True:
-            good, old = _split(series, keep, self.seems_good)
-            broken = self._broken_before(backups, good[-1]) if len(good) == keep else []
+            good, old, self.dated_later = _split(newest_first, keep, self.seems_good)
+            broken = self._broken_before(backups, good) if len(good) == keep else []
             if not (old or broken) or self._replaces(good[-1], old, broken, is_new=good[-1] is made):
                 return sorted([*(each.name for each in old), *broken])
             self._bad.add(good[-1].name)
@@ -199,12 +217,23 @@ class _Judge:
             self._catalog.read_flagged(contents.blobs)
             return self._is_complete(contents)
 
-    def _broken_before(self, backups: Backups, oldest: Manifest) -> list[str]:
-        """Older backups whose damaged manifests still name this cluster. Others may be the last ones of theirs."""
-        cluster_id = base64.b64encode(oldest.cluster_id)  # as JSON has it
+    def _broken_before(self, backups: Backups, good: Sequence[Manifest]) -> list[str]:
+        """Older backups whose damaged manifests still name this series. Others may be the last ones of theirs."""
+        earliest = form.name_at(min(each.taken_at for each in good) / 1000)  # no backup is dated after its name
         return [
             name
             for name in backups.unreadable
-            if oldest.has_blobs and name < oldest.name
-            if any(cluster_id in (self._place.get(file) or b"") for file in files.both(form.manifest_file(name)))
+            if good[0].has_blobs and name < good[-1].name and name <= earliest
+            if any(_names_series(self._place.get(file) or b"", name, good[0]) for file in _manifest_files(name))
         ]
+
+
+def _manifest_files(name: str) -> tuple[str, str]:
+    return files.both(form.manifest_file(name))
+
+
+def _names_series(damaged: bytes, name: str, made: Manifest) -> bool:
+    if made.history is not None and name > made.history.takes_over:
+        return made.history.series.encode() in damaged
+    is_own = made.history is not None and made.history.series.encode() in damaged
+    return is_own or (base64.b64encode(made.cluster_id) in damaged and b'"series"' not in damaged)  # as JSON has it

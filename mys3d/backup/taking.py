@@ -14,7 +14,7 @@ from typing import Final, Protocol, TypeVar
 
 from mys3d import limits
 from mys3d.admin.calls import BackupHold
-from mys3d.backup import deleted, files
+from mys3d.backup import deleted, files, series
 from mys3d.backup import format as form
 from mys3d.backup.blob_list import BlobList
 from mys3d.backup.contents import named_blobs
@@ -22,19 +22,19 @@ from mys3d.backup.disk_order import in_disk_order
 from mys3d.backup.files import Progress
 from mys3d.backup.format import Manifest, Secrets
 from mys3d.backup.lock import Lock, locked, remove_dead_locks, wait_for_removal
-from mys3d.backup.manifests import has_intact_marker, manifests_in
+from mys3d.backup.manifests import backups_in, has_intact_marker, manifests_in
 from mys3d.backup.packs import Packing
 from mys3d.backup.places import Place
 from mys3d.backup.repairing import Repair
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef, batches
+from mys3d.model.lineage import Lineage
 from mys3d.registry import carried, keys, members, queries
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.transaction import Transaction
 
 _HOLD_SECONDS: Final = 60.0  # the cluster keeps its blobs for ten minutes after the last call
-_NAME_FORMAT: Final = "%Y%m%dT%H%M%SZ"
 
 T = TypeVar("T")
 
@@ -50,6 +50,10 @@ class Source(Protocol):
 
     def positions(self, blobs: Sequence[BlobRef]) -> Sequence[int]:
         """As `calls.BlobPositions`."""
+        ...
+
+    def lineage(self) -> Lineage:
+        """That of the node which answers."""
         ...
 
 
@@ -73,7 +77,7 @@ def working_in(place: Place, tell: Callable[[str], None]) -> Iterator[Lock]:
     if not has_intact_marker(place):
         place.put(form.HEAD, form.HEAD_BYTES)
     with locked(place, "copying") as lock:
-        remove_dead_locks(place)
+        remove_dead_locks(lock)
         wait_for_removal(lock, tell)
         yield lock
 
@@ -106,7 +110,7 @@ class Going:
         """Raises Unavailable."""
         taken = manifests_in(place)
         if self._lock is None:
-            return _name_of(_after(self.began_at, taken))
+            return form.name_at(_after(self.began_at, taken))
         if self._lock.backup in taken:  # runs of release 0.12 heed no claims
             _claim_name(self._lock, self.began_at)
         return self._lock.backup
@@ -190,12 +194,40 @@ class Backup:
         for data in form.chunks(self._meanwhile(deleted.backed_up_rows(self._rows))):
             names.append(form.named(data))
             self.repair.write_rows(form.place(form.ROWS, names[-1]), data)
-        manifest = self._manifest(plan, secrets, names, lost)
+        manifest = self.manifest(plan, secrets, names, lost)
         self._place.sync()
         self._going.confirm_lock()
         files.write_pair(self._place, form.manifest_file(manifest.name), form.write_manifest(manifest))
         self._going.confirm_lock()  # the write itself may have taken too long
         return manifest
+
+    def manifest(self, plan: Plan, secrets: Secrets, rows: Sequence[str] = (), lost: Sequence[str] = ()) -> Manifest:
+        """Writes nothing but the lock."""
+        cluster, began_at = queries.cluster(self._rows), self._going.began_at
+        assert cluster is not None, "a cluster that serves has an id"
+        index, term = queries.applied(self._rows)
+        name, others = self._going.backup_name(self._place), backups_in(self._place, self._going).readable
+        return Manifest(
+            format=form.FORMAT,
+            name=name,
+            taken_at=int(began_at * 1000),
+            cluster_id=cluster.cluster_id,
+            region=cluster.region,
+            index=index,
+            term=term,
+            # Members that are not upgraded yet take turns with this one, and must be able to verify and prune.
+            level=min(max(members.lowest_level(self._rows), members.BACKUP_COPIES), LEVEL),
+            secrets=secrets,
+            rows=tuple(rows),
+            objects_count=plan.objects_count,
+            blobs_count=plan.blobs_count,
+            blobs_bytes=plan.blobs_bytes,
+            has_blobs=self._has_blobs,
+            lost=tuple(lost),
+            has_copies=True,
+            reread_until=self.repair.reread_until,
+            history=series.history_of(self._rows, self._source.lineage(), others, name),
+        )
 
     def _copy_blobs(self, tell: Progress) -> list[str]:
         """Return the digests of the blobs that no node could read."""
@@ -249,31 +281,6 @@ class Backup:
             yield blob.digest, data[offset : offset + blob.length]
             offset += blob.length
 
-    def _manifest(self, plan: Plan, secrets: Secrets, rows: Sequence[str], lost: Sequence[str]) -> Manifest:
-        cluster, began_at = queries.cluster(self._rows), self._going.began_at
-        assert cluster is not None, "a cluster that serves has an id"
-        index, term = queries.applied(self._rows)
-        return Manifest(
-            format=form.FORMAT,
-            name=self._going.backup_name(self._place),
-            taken_at=int(began_at * 1000),
-            cluster_id=cluster.cluster_id,
-            region=cluster.region,
-            index=index,
-            term=term,
-            # Members that are not upgraded yet take turns with this one, and must be able to verify and prune.
-            level=min(max(members.lowest_level(self._rows), members.BACKUP_COPIES), LEVEL),
-            secrets=secrets,
-            rows=tuple(rows),
-            objects_count=plan.objects_count,
-            blobs_count=plan.blobs_count,
-            blobs_bytes=plan.blobs_bytes,
-            has_blobs=self._has_blobs,
-            lost=tuple(lost),
-            has_copies=True,
-            reread_until=self.repair.reread_until,
-        )
-
     def _meanwhile(self, items: Iterable[T]) -> Iterator[T]:
         for each in items:
             self._going()
@@ -287,7 +294,7 @@ def _claim_name(lock: Lock, moment: float) -> None:
     """
     while True:
         moment = _after(moment, [*lock.claims().values(), *manifests_in(lock.place)])
-        lock.claim(_name_of(moment))
+        lock.claim(form.name_at(moment))
         rivals = [file for file, name in lock.claims().items() if name == lock.backup]
         if not rivals and lock.backup not in manifests_in(lock.place):
             return
@@ -298,9 +305,5 @@ def _after(moment: float, names: Iterable[str]) -> float:
     """A restore and --keep go by the order of names, so a new one follows all others even if a clock was wrong."""
     for name in names:
         with suppress(ValueError):  # an operator has renamed it
-            moment = max(moment, calendar.timegm(time.strptime(name, _NAME_FORMAT)) + 1)
+            moment = max(moment, calendar.timegm(time.strptime(name, form.NAME_FORMAT)) + 1)
     return moment
-
-
-def _name_of(moment: float) -> str:
-    return time.strftime(_NAME_FORMAT, time.gmtime(moment))

@@ -17,7 +17,7 @@ from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents
 from mys3d.backup.files import Problem, Progress, Renew
 from mys3d.backup.format import Manifest
-from mys3d.backup.lock import Lock, locked, locks_in, wait_for_removal
+from mys3d.backup.lock import Lock, damaged_locks, locked, wait_for_removal
 from mys3d.backup.manifests import Backups, has_intact_marker, manifests_in, needed_blobs
 from mys3d.backup.places import Place
 from mys3d.errors import Unavailable
@@ -83,7 +83,7 @@ class Verification:
         damaged, place = self.report.damaged, self._place
         if not has_intact_marker(place):
             damaged[form.HEAD] = Problem.MISSING if place.get(form.HEAD) is None else Problem.CHECKSUM
-        damaged.update({each.file: Problem.CHECKSUM for each in locks_in(place) if each.is_damaged})
+        damaged.update(dict.fromkeys(damaged_locks(place), Problem.CHECKSUM))
         has_copies = bool(self._backups.readable) and self._backups.readable[-1].has_copies
         self._note(self._catalog.index_problems, has_copy=has_copies)
         for name in self._backups.unreadable:

@@ -1,5 +1,6 @@
 """`--keep` never removes the last good backup."""
 
+import time
 from unittest.mock import ANY
 
 import pytest
@@ -14,7 +15,7 @@ from mys3d.backup.retention import Removal, foresee, keep_newest
 from mys3d.model.digest import digest_of
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.transaction import Overlay
-from tests.backup.conftest import Memory, Origin, as_release_0_2, damage, run, states, take
+from tests.backup.conftest import Memory, Origin, as_release_0_2, damage, planned, run, states, take
 
 
 def pack_with(place: Memory, body: bytes) -> str:
@@ -23,7 +24,7 @@ def pack_with(place: Memory, body: bytes) -> str:
 
 async def test_blobs_stay_while_another_run_is_at_work(three: Memory, origin: Origin) -> None:
     names = manifests_in(three)
-    expected = foresee(three, origin.rows, 2, has_blobs=True)
+    expected = foresee(three, origin.rows, planned(origin, three), 2)
     _, made = take(origin, three)
     packs = three.names(form.PACKS)
     with locked(three, "removing"):
@@ -87,14 +88,17 @@ async def test_a_damaged_manifest_of_this_cluster_ages_like_others(one: Memory, 
 
 
 @pytest.mark.parametrize("is_changed", [False, True])
-async def test_two_runs_that_end_together_leave_a_backup(one: Memory, origin: Origin, is_changed: bool) -> None:
+async def test_two_runs_that_end_together_leave_a_backup(
+    one: Memory, origin: Origin, is_changed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     _, first = take(origin, one)
+    monkeypatch.setattr(time, "time", lambda: first.taken_at / 1000 + 1)
     if is_changed:
         await origin.store("new", b"new")
     _, second = take(origin, one)
     keep_newest(one, first, 1)
     assert keep_newest(one, second, 1).is_new_complete
-    assert (manifests_in(one), states(one)) == ([(second if is_changed else first).name], ["complete"])
+    assert (manifests_in(one), states(one)) == ([second.name], ["complete"])
 
 
 async def test_nothing_is_removed_when_the_new_manifest_is_damaged(one: Memory, origin: Origin) -> None:
@@ -138,7 +142,26 @@ async def test_a_slow_run_leaves_the_later_state_that_a_faster_one_has_written(o
     await origin.store("new", b"new")
     _, fast = take(origin, one)
     origin.rows = frozen
-    assert foresee(one, frozen, 1, has_blobs=True).removed == [first.name]
+    assert foresee(one, frozen, planned(origin, one), 1).removed == [first.name]
     _, slow = take(origin, one)
     assert keep_newest(one, slow, 1).removed == [first.name]
     assert (manifests_in(one), states(one)) == ([fast.name, slow.name], ["complete"] * 2)
+
+
+async def test_no_backup_is_removed_for_runs_that_are_dated_before_it(
+    origin: Origin, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    place, made = Memory(), []
+
+    def back_up(day: int) -> Removal:
+        monkeypatch.setattr(time, "time", lambda: day * 86_400.0)
+        expected = foresee(place, origin.rows, planned(origin, place), 2)
+        made.append(take(origin, place)[1].name)
+        removal = keep_newest(place, backups_in(place).readable[-1], 2)
+        assert (removal.removed, removal.dated_later) == (expected.removed, expected.dated_later)
+        return removal
+
+    assert not any(back_up(day).removed for day in (100, 101, 1, 2))
+    assert back_up(3).removed == [made[2]], "the runs with a wrong date replace each other"
+    assert back_up(102).removed == [made[0], made[3]] and made[1] in manifests_in(place)
+    assert back_up(103).removed == [made[1], made[4]]

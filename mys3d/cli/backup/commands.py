@@ -18,16 +18,16 @@ import click
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.auth.keychain import openers_of
-from mys3d.backup import files, retention, sealing, taking
-from mys3d.backup.format import HEAD, Manifest, manifest_file
+from mys3d.backup import retention, sealing, taking
+from mys3d.backup.format import HEAD, Manifest, Secrets
 from mys3d.backup.manifests import has_intact_marker
 from mys3d.backup.places import Place
 from mys3d.backup.repairing import Repair
-from mys3d.backup.retention import Removal
 from mys3d.cli import admin_client
 from mys3d.cli.access.users import root_key
-from mys3d.cli.backup.destinations import Telling, failing_plainly, place_of, say_plan, say_waiting
+from mys3d.cli.backup.destinations import Telling, failing_plainly, place_of, said_removal, say_plan, say_waiting
 from mys3d.cli.backup.listing import backup_list
+from mys3d.cli.backup.prune import prune
 from mys3d.cli.backup.schedule import record_manual, schedule
 from mys3d.cli.backup.verify import verify
 from mys3d.cli.calling import local_data_option
@@ -40,13 +40,16 @@ from mys3d.cli.subcommands import WithSubcommands, refuse_bare_word, subcommand_
 from mys3d.cli.suggestions import with_data
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
-from mys3d.messages.units import counted, size
+from mys3d.messages.units import counted
 from mys3d.model.body import BlobRef
+from mys3d.model.lineage import Lineage
 from mys3d.node.offline import stopped
+from mys3d.node.ownership import stamps
 from mys3d.registry import queries
 
 _READ_SECONDS: Final = 120.0
 _FILES_NAMED: Final = 3
+_NO_SECRETS: Final = Secrets("", b"", b"")
 _Response = TypeVar("_Response")
 
 
@@ -64,7 +67,7 @@ class _Backup(WithSubcommands):
 @local_data_option
 @click.option("--metadata", is_flag=True, help="Leave out the contents of the objects.")
 @click.option(
-    "--keep", type=click.IntRange(min=1), metavar="N", help="Remove backups older than the newest N good ones."
+    "--keep", type=click.IntRange(min=1), metavar="N", help="Keep only the newest N good backups of its series."
 )
 @click.option("--read-data", is_flag=True, help="Read all files of earlier backups again, and replace damaged ones.")
 @click.option(
@@ -107,7 +110,7 @@ def backup(
             plan.objects_count, plan.blobs_bytes, plan.new_bytes, Message("backup_progress.copy-to", target=target)
         )
         if dry_run:
-            removal = retention.foresee(place, rows, keep, has_blobs=not metadata) if keep else None
+            removal = retention.foresee(place, rows, work.manifest(plan, _NO_SECRETS), keep) if keep else None
             gone = {} if removal is None else said_removal(removal, "to remove", place)
             echo(json.dumps(asdict(plan) | gone) if as_json else "nothing was written")
             return
@@ -131,6 +134,7 @@ def backup(
 
 backup.add_command(backup_list)
 backup.add_command(verify)
+backup.add_command(prune)
 backup.add_command(schedule)
 
 
@@ -196,6 +200,10 @@ class Source:
         except Failure:  # a node of release 0.12 does not know this call; any other refusal ends the next one
             return []
 
+    def lineage(self) -> Lineage:
+        history = stamps.read_history(self.node.data)
+        return Lineage() if history is None else history.lineage  # a node of release 0.12 has none
+
     def _call(self, request: calls.Request[_Response]) -> _Response:
         try:
             return call_at(self.node, request, _READ_SECONDS)
@@ -203,25 +211,3 @@ class Source:
             if failure.code in (Exit.UNREACHABLE, Exit.TIMEOUT):
                 raise Unavailable(failure.record) from failure
             raise
-
-
-def said_removal(removal: Removal, what: str, place: Place) -> dict[str, object]:
-    """Print it, and return it for JSON."""
-    names = ", ".join(removal.removed) or "no backup"
-    keeps_versions = bool(removal.removed or removal.removed_bytes) and place.keeps_versions()
-    if removal.waits_for:
-        echo(f"{what}: {names}; the next run frees the space: {removal.waits_for} is running there", err=True)
-    elif not (removal.removed or removal.removed_bytes):
-        echo(f"{what}: nothing", err=True)
-    else:
-        echo(f"{what}: {names}, and {size(removal.removed_bytes)} that no other backup needs", err=True)
-    if keeps_versions:
-        echo(
-            "this frees no space: the bucket keeps removed files as old versions until its lifecycle rules expire them",
-            err=True,
-        )
-    for name in removal.held_for[:_FILES_NAMED]:
-        manifest = " and ".join(files.both(manifest_file(name)))
-        echo(f"backup {name} is damaged, so all that it might need stays; to give it up, delete {manifest}", err=True)
-    freed_bytes = 0 if keeps_versions else removal.removed_bytes
-    return {"removed": removal.removed, "removed_bytes": removal.removed_bytes, "freed_bytes": freed_bytes}

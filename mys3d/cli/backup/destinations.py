@@ -13,20 +13,24 @@ from typing import Final
 import click
 
 from mys3d import limits
-from mys3d.backup.format import HEAD, BackupDamaged
+from mys3d.backup import files
+from mys3d.backup.format import HEAD, BackupDamaged, manifest_file
 from mys3d.backup.manifests import manifests_in
 from mys3d.backup.places import Bucket, BucketAt, Folder, Place, SalvagedFolder
+from mys3d.backup.retention import Removal
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import ShowProgress, echo
 from mys3d.cli.times import parse_instant
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
+from mys3d.messages.units import counted, size
 from mys3d.remote.address import Credentials
 from mys3d.remote.environment import Location, NoCredentials, resolve
 from mys3d.remote.errors import Refused
 
 _BYTES_PER_SECOND: Final = 50_000_000  # the first estimate; a running backup measures it
 _NAMES_SHOWN: Final = 20
+_DAMAGED_NAMED: Final = 3
 _ENTRIES_SEARCHED: Final = 1000  # of a directory without backups
 _CHECK_KEYS: Final = "set BACKUP_KEYS=ACCESS:SECRET to a key of that store; without it, those of the AWS CLI are used"
 _HINTS: Final = {  # by the error code of the store
@@ -138,6 +142,34 @@ def say_plan(objects: int, total: int, moved: int, action: str | Message) -> Non
 
 def say_waiting(other: str) -> None:
     echo(str(Message("backup_progress.waiting", other=other, most=limits.backup_lock_seconds)), err=True)
+
+
+def said_removal(removal: Removal, what: str, place: Place) -> dict[str, object]:
+    """Print it, and return it for JSON."""
+    names = ", ".join(removal.removed) or "no backup"
+    keeps_versions = bool(removal.removed or removal.removed_bytes) and place.keeps_versions()
+    if removal.waits_for:
+        echo(f"{what}: {names}; the next run frees the space: {removal.waits_for} is running there", err=True)
+    elif not (removal.removed or removal.removed_bytes):
+        echo(f"{what}: nothing", err=True)
+    else:
+        echo(f"{what}: {names}, and {size(removal.removed_bytes)} that no other backup needs", err=True)
+    if keeps_versions:
+        echo(
+            "this frees no space: the bucket keeps removed files as old versions until its lifecycle rules expire them",
+            err=True,
+        )
+    for name in removal.held_for[:_DAMAGED_NAMED]:
+        manifest = " and ".join(files.both(manifest_file(name)))
+        echo(f"backup {name} is damaged, so all that it might need stays; to give it up, delete {manifest}", err=True)
+    if later := removal.dated_later:
+        echo(
+            f"{counted(len(later), 'older backup')} kept, such as {later[0]}: newer ones have earlier dates, so a "
+            "clock is or was wrong; `mys3d backup prune FROM --backup NAME` removes one",
+            err=True,
+        )
+    freed_bytes = 0 if keeps_versions else removal.removed_bytes
+    return {"removed": removal.removed, "removed_bytes": removal.removed_bytes, "freed_bytes": freed_bytes}
 
 
 class Telling:

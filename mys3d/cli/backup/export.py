@@ -34,8 +34,9 @@ from mys3d.backup.export.plan import NoSuchBucket, NoSuchSnapshot, OtherExport, 
 from mys3d.backup.export.reading import Keys, ObjectReader
 from mys3d.backup.export.sources import Source
 from mys3d.backup.format import Secrets
+from mys3d.cli.backup.choosing import choose_backup, series_option
 from mys3d.cli.backup.destinations import Telling, at_option, failing_plainly, place_to_salvage, say_plan
-from mys3d.cli.backup.restore import choose_backup, open_secrets
+from mys3d.cli.backup.restore import open_secrets
 from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
@@ -61,6 +62,7 @@ _AGAIN: Final = "run the same command again to continue"
 @dataclass(frozen=True, slots=True)
 class _Options:
     which: str | None
+    series: str | None
     at: str | None
     buckets: tuple[str, ...]
     prefix: str
@@ -88,6 +90,7 @@ class _Input:
 @click.argument("source", nargs=-1, required=True)
 @click.argument("to", type=click.Path(file_okay=False))
 @click.option("--backup", "which", metavar="NAME", help="Which backup, as `mys3d backup` named it [the newest].")
+@series_option
 @at_option
 @click.option("--bucket", "buckets", metavar="NAME", multiple=True, help="Only this bucket; may be repeated.")
 @click.option("--prefix", metavar="TEXT", default="", help="Only keys that begin with this.")
@@ -164,13 +167,15 @@ def _open_source(stack: ExitStack, inventory: Inventory, texts: Sequence[str], r
     if backups:
         _refuse_overlap(root, [] if "://" in texts[0] else [Path(texts[0]).expanduser()])
         place, config = place_to_salvage(texts[0], options.at), config_of({"config": options.config})
-        manifest = choose_backup(place, texts[0], options.which)
+        manifest = choose_backup(place, texts[0], options.which, options.series)
         return _Input(sources.load_backup(inventory, place, manifest, _warn), config, manifest.secrets)
     paths = [Path(text).expanduser().absolute() for text in texts]
     disks = [(disk, config_of({"data": str(disk), "config": options.config})) for disk in _disks_in(paths)]
     nodes = stack.enter_context(closing(cluster.StoppedNodes(disks, _warn)))
-    if options.which is not None or options.at is not None:
-        raise Failure(f"--backup and --at choose among backups, but {texts[0]} belongs to a node", code=Exit.USAGE)
+    if options.which is not None or options.series is not None or options.at is not None:
+        raise Failure(
+            f"--backup, --series and --at choose among backups, but {texts[0]} belongs to a node", code=Exit.USAGE
+        )
     _refuse_overlap(root, [*paths, *nodes.directories])
     return _Input(sources.load_nodes(inventory, nodes, _ScanProgress()), disks[0][1])
 

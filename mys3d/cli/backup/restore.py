@@ -19,10 +19,9 @@ from mys3d.backup import restoring, sealing
 from mys3d.backup.blob_list import Left
 from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents
-from mys3d.backup.format import BackupDamaged, Manifest, NewerBackup, Secrets
-from mys3d.backup.manifests import manifest_of
-from mys3d.backup.places import Place
-from mys3d.cli.backup.destinations import Telling, at_option, backup_names, failing_plainly, place_to_salvage, say_plan
+from mys3d.backup.format import Secrets
+from mys3d.cli.backup.choosing import CHOOSE_ANOTHER, choose_backup, series_option
+from mys3d.cli.backup.destinations import Telling, at_option, failing_plainly, place_to_salvage, say_plan
 from mys3d.cli.backup.losses import list_file, list_option, losses_of
 from mys3d.cli.calling import confirm
 from mys3d.cli.configuration import config_of, node_options
@@ -49,13 +48,13 @@ _CODED_LATER: Final = (
     "erasure coding stays on: objects begin as copies, which need more space, and are coded in the background once "
     "there are enough disks or machines"
 )
-_CHOOSE_ANOTHER: Final = "choose another one with --backup NAME; `mys3d backup verify FROM` says which are complete"
 
 
 @click.command()
 @click.argument("source", metavar="FROM")
 @node_options
 @click.option("--backup", "which", metavar="NAME", help="Which backup, as `mys3d backup` named it [the newest].")
+@series_option
 @click.option("--new-secrets", is_flag=True, help="Root's secret key is lost: give every access key another secret.")
 @click.option("--incomplete", is_flag=True, help="Restore all that is readable of a damaged backup, and list the rest.")
 @at_option
@@ -64,8 +63,8 @@ _CHOOSE_ANOTHER: Final = "choose another one with --backup NAME; `mys3d backup v
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
 def restore(
-    source: str, which: str | None, new_secrets: bool, incomplete: bool, at: str | None, list_path: Path | None,
-    dry_run: bool, yes: bool, as_json: bool, **flags: Any,
+    source: str, which: str | None, series: str | None, new_secrets: bool, incomplete: bool, at: str | None,
+    list_path: Path | None, dry_run: bool, yes: bool, as_json: bool, **flags: Any,
 ) -> None:  # fmt: skip
     """Make a new cluster from a backup: one node, which others can join.
 
@@ -77,7 +76,7 @@ def restore(
     set_up_logging("warning")  # on standard error, where it does not spoil JSON
     with failing_plainly(), ExitStack() as stack:
         place = place_to_salvage(source, at)
-        manifest = choose_backup(place, source, which, skips_damaged=incomplete)
+        manifest = choose_backup(place, source, which, series, skips_damaged=incomplete)
         contents, catalog = stack.enter_context(Contents(place, manifest)), Catalog(place)
         facts = _plan(contents, catalog, config.data, accepts_loss=incomplete)
         if dry_run:
@@ -110,26 +109,11 @@ def restore(
         echo(f"clients of that cluster sign for {manifest.region}: set s3.region, or MYS3D_REGION", err=True)
 
 
-def choose_backup(place: Place, source: str, name: str | None, *, skips_damaged: bool = False) -> Manifest:
-    """The backup of this name, else the newest. `skips_damaged`: the newest one that has an intact manifest."""
-    names = backup_names(place, source, name)
-    for each in [name] if name else reversed(names):
-        try:
-            return manifest_of(place, each)
-        except NewerBackup:
-            raise
-        except BackupDamaged as error:
-            if name or not skips_damaged:
-                raise Failure(str(error), _CHOOSE_ANOTHER if len(names) > 1 else "") from error
-            echo(f"{error}: trying the backup before it", err=True)
-    raise Failure(f"no backup in {source} has an intact manifest")
-
-
 def _plan(contents: Contents, catalog: Catalog, data: Path, *, accepts_loss: bool) -> dict[str, Any]:
     """Print what would be restored, and return it for JSON. Ends the command when its rows are not good enough."""
     manifest, blobs = contents.manifest, contents.blobs
     if not contents.is_restorable:
-        raise Failure(f"backup {manifest.name} cannot be restored: {contents.refusal()}", _CHOOSE_ANOTHER)
+        raise Failure(f"backup {manifest.name} cannot be restored: {contents.refusal()}", CHOOSE_ANOTHER)
     if contents.lost_files and not accepts_loss:
         raise Failure(f"backup {manifest.name} is damaged: {contents.shortfall(0)}", _ACCEPT_LOSS)
     missing_count = contents.find_missing(catalog)
@@ -138,6 +122,7 @@ def _plan(contents: Contents, catalog: Catalog, data: Path, *, accepts_loss: boo
     if missing_count:
         echo(f"it lacks {counted(missing_count, 'blob')}, so not all objects can be read", err=True)
     facts = {"name": manifest.name, "taken_at": manifest.taken_at, "objects_count": manifest.objects_count}
+    facts["cluster"] = manifest.cluster_id.hex()
     return facts | {"blobs_count": len(blobs), "blobs_bytes": blobs.bytes, "missing_blobs": missing_count}
 
 

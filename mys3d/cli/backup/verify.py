@@ -19,6 +19,7 @@ from mys3d.backup.contents import Contents
 from mys3d.backup.manifests import backups_in
 from mys3d.backup.places import Folder
 from mys3d.backup.verifying import Report, State, Verification, locked_if_writable
+from mys3d.cli.backup.choosing import series_lines
 from mys3d.cli.backup.destinations import Telling, at_option, backup_names, failing_plainly, place_at, say_waiting
 from mys3d.cli.backup.losses import Losses, list_file, list_option, losses_of
 from mys3d.cli.failure import Exit
@@ -57,7 +58,10 @@ def verify(
             losses[contents.manifest.name] = losses_of(contents, file)
 
         echo(str(Message("backup_progress.checking-metadata", source=source)), err=True)
-        check = Verification(place, backups_in(place, renew), which, renew)
+        backups = backups_in(place, renew)
+        for line in series_lines(backups.readable, which):
+            echo(line, err=True)
+        check = Verification(place, backups, which, renew)
         check.check_metadata()
         with progress_display(limits.progress_shown_seconds) as show:
             check.check_packs(partial(_reading, show), describe, reads_data=read_data)

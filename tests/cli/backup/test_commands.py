@@ -11,7 +11,7 @@ from mys3d.backup import format as form
 from mys3d.backup.places import Folder
 from mys3d.backup.retention import Removal
 from mys3d.cli.backup import commands
-from mys3d.cli.backup.commands import said_removal
+from mys3d.cli.backup.destinations import said_removal
 from mys3d.cli.failure import Exit, Failure
 from mys3d.errors import Unavailable
 from tests.backup.conftest import Memory

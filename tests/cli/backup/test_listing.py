@@ -38,7 +38,7 @@ def test_every_backup_is_listed_with_what_it_holds(mys3d: Any, tmp_path: Path) -
     place.put(form.manifest_file("20260430T000000Z"), b"rotten")
     before = sorted(tmp_path.rglob("*"))
     head, *rows = [line.split() for line in mys3d("backup", "list", "vault").stdout.splitlines()]
-    assert head == ["BACKUP", "TAKEN", "OBJECTS", "SIZE", "CLUSTER", "CONTENTS"]
+    assert head == ["BACKUP", "TAKEN", "OBJECTS", "SIZE", "CLUSTER", "SERIES", "CONTENTS"]
     assert [row[-1] for row in rows] == ["damaged", "all", "metadata", "incomplete", "newer-release"]
     assert rows[1][2:6] == ["24", "58.9", "MB", "c0c0c0c0"]
     assert json.loads(mys3d("backup", "list", "vault", "--json").stdout)[1]["bytes_count"] == 58_900_000

@@ -1,0 +1,106 @@
+"""Which backups belong to one history of a cluster.
+
+Invariant: a run continues a series only if its state has passed through the last backup of that series. Otherwise it
+begins another. Backups below level 5 have no timeline: those of a cluster are one series, which the first run with a
+timeline takes over unless the numbers of its log speak against that.
+Source: docs/decisions/0130-each-history-has-its-own-series.md.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+import msgspec
+from blake3 import blake3
+
+from mys3d.backup.format import History, Manifest
+from mys3d.model.lineage import Lineage
+from mys3d.registry import queries
+from mys3d.registry.timeline import timeline
+from mys3d.registry.transaction import Reader
+
+_ID_BYTES: Final = 16
+
+
+def grouped(manifests: Sequence[Manifest]) -> dict[str, list[Manifest]]:
+    """The backups of each series, by its id. `manifests` and each list are oldest first."""
+    takeovers = {(each.cluster_id, each.history.takes_over, each.history.series) for each in manifests if each.history}
+    in_order, groups = sorted(takeovers), dict[str, list[Manifest]]()
+    for each in manifests:
+        heirs = (series for cluster, until, series in in_order if cluster == each.cluster_id and each.name <= until)
+        series = each.history.series if each.history else next(heirs, each.cluster_id.hex())
+        groups.setdefault(series, []).append(each)
+    return groups
+
+
+def history_of(rows: Reader, lineage: Lineage, manifests: Sequence[Manifest], name: str) -> History | None:
+    """That of a new backup of these rows. None: the cluster is below level 5.
+
+    `lineage`: of the node that the rows were read from. `manifests`: all of the destination, oldest first.
+    """
+    cluster, past = queries.cluster(rows), timeline(rows)
+    assert cluster is not None, "a cluster that serves has an id"
+    if not past.stages:
+        return None
+    branch = f"{lineage.origin if lineage.is_fork else ''}/{lineage.epoch}" if lineage.is_fork or lineage.epoch else ""
+    is_alone = len(queries.members(rows)) == 1  # a member that has lost data gets it back from the others
+    own = [each for each in manifests if each.cluster_id == cluster.cluster_id]
+    lasts = {each.history.series: each.history for each in own if each.history}
+    for last in (each.history for each in reversed(own) if each.history and lasts[each.history.series] is each.history):
+        stage = last.timeline.stages[-1]
+        is_same_term = stage.token == past.stages[-1].token  # a run that began after this one may have ended first
+        is_same_branch = last.timeline.recovery == past.recovery and (last.branch == branch or not is_alone)
+        if is_same_branch and (is_same_term or past.has_passed(stage)):
+            return History(last.series, past, branch, last.takes_over)
+    # Runs that begin a series at the same time arrive at the same id.
+    seed = msgspec.json.encode([past.stages[-1].token, branch if is_alone else "", sorted(lasts)])
+    takes_over = past.recovery is None and not (branch and is_alone) and _may_continue(rows, own)
+    return History(blake3(seed).hexdigest(_ID_BYTES), past, branch, name if takes_over else "")
+
+
+def _may_continue(rows: Reader, own: Sequence[Manifest]) -> bool:
+    """True unless the last backup has a timeline, or a later position in the log than these rows."""
+    index, term = queries.applied(rows)
+    return not own or (own[-1].history is None and own[-1].index <= index and own[-1].term <= term)
+
+
+def before(manifests: Sequence[Manifest], made: Manifest) -> list[Manifest]:
+    """The backups in the series of `made` whose states it has passed through, newest first. They are of its kind:
+    those with and without blobs are counted apart."""
+    series = next(each for each in grouped(manifests).values() if made in each)
+    alike = (each for each in reversed(series) if each != made and each.has_blobs == made.has_blobs)
+    return [each for each in alike if each.index <= made.index and not _has_parted(each, made)]
+
+
+def _has_parted(earlier: Manifest, made: Manifest) -> bool:
+    """Two clones that back up at the same moment both continue one series, once."""
+    if earlier.history is None or made.history is None:
+        return False
+    stage, past = earlier.history.timeline.stages[-1], made.history.timeline
+    return not (past.has_passed(stage) or past.has_forgotten(stage))
+
+
+def rivals(manifests: Sequence[Manifest], newest: Manifest) -> list[Manifest]:
+    """The backups that may have writes which `newest` has never seen: the last of each such series."""
+    found = []
+    for series in grouped(manifests).values():
+        lasts = series if newest in series else series[-1:]
+        found += [each for each in lasts if each != newest and not _is_passed(each, newest, newest in series)][-1:]
+    return found
+
+
+def _is_passed(other: Manifest, newest: Manifest, is_same_series: bool) -> bool:
+    if other.cluster_id != newest.cluster_id:
+        return False
+    if newest.history is None:  # up to release 0.12 a wrong clock gave wrong names, and a rollback reuses indexes
+        return is_same_series and (other.term, other.index) <= (newest.term, newest.index)
+    past = newest.history.timeline
+    if is_same_series:
+        return (
+            other.history is None
+            or other.history.timeline.stages[-1].token == past.stages[-1].token
+            or (not _has_parted(other, newest))
+        )
+    if other.history is None:
+        first = past.recoveries[0] if past.recoveries else None
+        return first is not None and other.term <= first.term and other.index <= first.index
+    return other.history.branch == newest.history.branch and past.has_passed(other.history.timeline.stages[-1])
