@@ -7,7 +7,6 @@ adopted: an identity is written only where there are no volumes, and none is exp
 import errno
 import fcntl
 import os
-import re
 import secrets
 from contextlib import suppress
 from dataclasses import dataclass
@@ -18,15 +17,16 @@ import msgspec
 
 from mys3d.blobs.volume import list_volumes
 from mys3d.errors import Unavailable, message_of
-from mys3d.filesystem.durable import exists, sync_data, write_aside
+from mys3d.filesystem.durable import exists, write_aside
+from mys3d.filesystem.format_numbers import format_in, renumber
 from mys3d.messages import Message
 from mys3d.runtime.decoding import decode_json
 
-FORMAT: Final = 1
-FORMAT_WITH_SHARDS: Final = 2  # releases that would compact shards away refuse it
+FORMAT: Final = 3
+FORMAT_WITH_SHARDS: Final = 4
+MARK: Final = {1: FORMAT, 2: FORMAT_WITH_SHARDS}  # the same two formats in releases before 0.14, which refuse ours
 FILE: Final = "directory.json"
 STAMP_FILE: Final = "stamp.json"  # the node says here which of its runs has last used the directory
-_FORMAT_DIGIT: Final = re.compile(rb'"format"\s*:\s*([12])')
 
 
 class _Stored(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -69,8 +69,8 @@ def directory_of(folder: Path) -> bytes | None:
 
 def may_hold_shards(folder: Path) -> bool:
     """True for a directory that has had shards. Raises OSError."""
-    digit = _FORMAT_DIGIT.search((folder / FILE).read_bytes())
-    return digit is not None and int(digit[1]) == FORMAT_WITH_SHARDS
+    found = format_in((folder / FILE).read_bytes()) or 0
+    return MARK.get(found, found) == FORMAT_WITH_SHARDS
 
 
 def _ids_of(folder: Path) -> tuple[bytes, bytes] | tuple[None, None]:
@@ -94,7 +94,7 @@ def refuse_in_use(folder: Path) -> None:
 
 
 def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Identity:
-    """Lock `folder` for this process. A new one gets its identity first. Raises Unavailable, OSError.
+    """Lock `folder` for this process, and mark it. A new one gets its identity first. Raises Unavailable, OSError.
 
     `expected` is the id of the directory that was used at this path before. None: any directory of this cluster.
     """
@@ -105,7 +105,8 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         stored = decode_json(os.pread(fd, os.fstat(fd).st_size, 0), _Stored)
-        identity = Identity(bytes.fromhex(stored.cluster_id), bytes.fromhex(stored.directory_id), fd, stored.format)
+        marked = MARK.get(stored.format, stored.format)
+        identity = Identity(bytes.fromhex(stored.cluster_id), bytes.fromhex(stored.directory_id), fd, marked)
     except BlockingIOError as error:
         os.close(fd)
         raise InUse(Message("blobs.in-use", path=folder, cause=message_of(error))) from error
@@ -117,7 +118,7 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     except (msgspec.DecodeError, ValueError) as error:
         os.close(fd)
         raise Unavailable(Message("blobs.damaged-identity", path=folder, why=str(error))) from error
-    if stored.format not in (FORMAT, FORMAT_WITH_SHARDS):
+    if identity.format not in (FORMAT, FORMAT_WITH_SHARDS):
         identity.release()
         raise Unavailable(Message("blobs.newer-format", path=folder, format=stored.format, known=FORMAT_WITH_SHARDS))
     if identity.cluster_id != cluster_id:
@@ -134,6 +135,11 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     if expected not in (None, identity.directory_id):
         identity.release()
         raise Unavailable(Message("blobs.wrong-disk", path=folder, found=stored.directory_id, expected=expected.hex()))
+    try:
+        renumber(fd, MARK)
+    except OSError:
+        identity.release()
+        raise
     return identity
 
 
@@ -147,17 +153,17 @@ def _without_locks(code: int | None) -> OSError:
 def allow_shards(folder: Path, identity: Identity) -> None:
     """Give a claimed directory the format with shards, durably. Raises OSError.
 
-    One byte is overwritten: a crash leaves either format, and the lock stays on its inode. It is written even if it
-    reads as 2, which after a crash or a failed sync may be true of the page cache alone.
+    It is written even if it reads so already, which after a failed sync may be true of the page cache alone.
     """
     fd = os.open(folder / FILE, os.O_RDWR | os.O_CLOEXEC)
     try:
         status = os.fstat(fd)
-        digit = _FORMAT_DIGIT.search(os.pread(fd, status.st_size, 0))
-        if digit is None or not os.path.samestat(status, os.fstat(identity.lock_fd)):
+        known = (*MARK, *MARK.values())
+        if format_in(os.pread(fd, status.st_size, 0)) not in known or not os.path.samestat(
+            status, os.fstat(identity.lock_fd)
+        ):
             raise OSError(errno.ESTALE, f"{folder / FILE} has changed since it was opened")
-        os.pwrite(fd, b"%d" % FORMAT_WITH_SHARDS, digit.start(1))
-        sync_data(fd)
+        renumber(fd, dict.fromkeys(known, FORMAT_WITH_SHARDS))
     finally:
         os.close(fd)
 

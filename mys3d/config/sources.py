@@ -20,6 +20,7 @@ DATA_NAME: Final = "mys3d-data"
 BESIDE_MINIO: Final = ".mys3d"  # the node's directory on a disk that MinIO uses too, as the manual names it
 DOTENV_NAME: Final = ".env"
 IDENTITY_NAME: Final = "identity"
+IDENTITY_MARK: Final = {1: 2}  # its format in releases before 0.14, and ours, which they refuse
 NODE_FILE: Final = "node.json"
 STATE_NAME: Final = "mys3d-nodes"  # not `mys3d`, which is a likely name for the data itself
 LOOPBACK_NAME: Final = "admin-on-loopback"  # written with the identity; directories of the first release have none

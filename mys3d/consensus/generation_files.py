@@ -6,6 +6,7 @@ and is removed at open. A store that an earlier release kept directly in `regist
 completely or not at all.
 """
 
+import errno
 import os
 import re
 from collections.abc import Iterable
@@ -25,6 +26,11 @@ _HEAD: Final = "mys3d registry 1 "  # format 1, then the name
 _ROCKSDB_FILE: Final = "CURRENT"  # the file that RocksDB opens first
 _GENERATION: Final = re.compile(r"g-(\d{8})")
 _COPY: Final = re.compile(rf"({INCOMING_PREFIX}|{CHECKPOINT_PREFIX})\d+(\.tmp)?")  # RocksDB writes a checkpoint as .tmp
+# Releases up to 0.12 take an unknown GENERATION for damage, and move the rows away. These three stop them before that.
+_BAR_FILE: Final = "checkpoint-needs-0.14"  # their open fails when it tries to remove this as a directory
+_BAR_LINK: Final = "0.dbtmp"  # the first entry that 0.12 deletes when it replaces a mirror, which fails for a link
+_BAR_TARGET: Final = "needs-0.14"  # an empty directory, because a copy may follow the link
+_NO_LINKS: Final = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS)
 ROCKSDB_FILES: Final = re.compile(
     r"CURRENT|IDENTITY|LOCK|LOG(\.old\.\d+)?|(MANIFEST|OPTIONS)-\d+(\.dbtmp)?|\d+\.(sst|log|dbtmp)|rocksdict-config\.json"
 )
@@ -85,9 +91,38 @@ class GenerationFiles:
         """Everything of the registry that lies here, in either layout; nothing if the directory is missing."""
         if not exists(self.path):
             return []
-        is_own = ROCKSDB_FILES.fullmatch
-        files = [each for each in self.path.iterdir() if each.name in (FILE_NAME, _NEW_FILE_NAME) or is_own(each.name)]
-        return [*sorted(files), *self.others("")]
+        files = [each for each in self.path.iterdir() if each.name in (FILE_NAME, _NEW_FILE_NAME)]
+        return [*sorted(files), *self._first_layout(), *self.others("")]
+
+    def _first_layout(self) -> list[Path]:
+        """The files of a store that lies directly in this directory. Those that prove it come last: without
+        them, a file such as `2025.log` is somebody else's."""
+        files = [each for each in self.path.iterdir() if ROCKSDB_FILES.fullmatch(each.name) and each.name != _BAR_LINK]
+        proofs = [each for each in files if each.name.startswith((_ROCKSDB_FILE, "MANIFEST-"))]
+        return sorted(files, key=lambda each: (each in proofs, each.name)) if proofs else []
+
+    def bar_older_software(self, *, has_mirrors: bool) -> None:
+        """For a registry outside the data directory, to which the settings of a clone lead too. Raises OSError.
+
+        LIMIT: with mirrors, a file system without links gets no bar, since 0.12 would delete rows that it cannot open.
+        It then opens them, and refuses their level.
+        """
+        link, file = self.path / _BAR_LINK, self.path / _BAR_FILE
+        if has_mirrors and not link.is_symlink():
+            (self.path / _BAR_TARGET).mkdir(mode=0o700, exist_ok=True)
+            if exists(link):
+                link.rmdir()  # a copy has followed it
+            try:
+                link.symlink_to(_BAR_TARGET)
+            except OSError as error:
+                if error.errno not in _NO_LINKS:
+                    raise
+                file.unlink(missing_ok=True)
+                return
+            sync_folder(self.path)
+        if not exists(file):
+            file.touch(mode=0o600)
+            sync_folder(self.path)
 
     def directory(self, name: str) -> Path:
         return self.path / name
@@ -131,9 +166,8 @@ class GenerationFiles:
 
     def _adopt(self, directory: Path) -> None:
         directory.mkdir(mode=0o700)
-        for entry in sorted(self.path.iterdir()):
-            if ROCKSDB_FILES.fullmatch(entry.name):
-                os.link(entry, directory / entry.name)
+        for entry in self._first_layout():
+            os.link(entry, directory / entry.name)
         sync_folder(directory)
         sync_folder(self.path)
 
@@ -141,9 +175,9 @@ class GenerationFiles:
         """Remove everything of ours except the current store; files here are those of an adopted store."""
         for directory in self.others(name):
             self.remove(directory)
-        for entry in sorted(self.path.iterdir()):
-            if entry.name == _NEW_FILE_NAME or ROCKSDB_FILES.fullmatch(entry.name):
-                entry.unlink()
+        (self.path / _NEW_FILE_NAME).unlink(missing_ok=True)
+        for entry in self._first_layout():
+            entry.unlink()
 
 
 def remove_files(directory: Path, names: Iterable[str]) -> None:

@@ -14,7 +14,7 @@ from typing import Final
 
 import msgspec
 
-from mys3d.config.sources import LOOPBACK_NAME
+from mys3d.config.sources import IDENTITY_MARK, LOOPBACK_NAME
 from mys3d.errors import Unavailable
 from mys3d.filesystem import durable
 from mys3d.filesystem.durable import Files, Folder, sync_folder, write_aside
@@ -25,7 +25,7 @@ from mys3d.peers import pki
 from mys3d.ports import Entropy
 from mys3d.runtime.decoding import decode_json
 
-FORMAT: Final = 1
+FORMAT: Final = 2
 NAME: Final = "identity"
 KEY_BYTES: Final = 32
 ID_BYTES: Final = 16
@@ -230,7 +230,7 @@ def load(directory: Path, cluster_id: bytes | None = None) -> Identity:
 def _decode(path: Path, data: bytes) -> _Stored:
     try:
         found = decode_json(data, _Numbered).format
-        if found != FORMAT:
+        if IDENTITY_MARK.get(found, found) != FORMAT:
             raise ValueError(f"{path} has format {found}, this version of mys3d reads format {FORMAT}")
         return decode_json(data, _Stored)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:

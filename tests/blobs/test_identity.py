@@ -57,9 +57,23 @@ def test_a_damaged_name_is_refused_and_never_replaced(tmp_path: Path, text: byte
 def test_a_name_of_an_unknown_format_is_refused(tmp_path: Path) -> None:
     claim(tmp_path, OURS).release()
     path = tmp_path / "directory.json"
-    path.write_text(path.read_text().replace('"format": 1', '"format": 3'))
-    with pytest.raises(Unavailable, match="format 3"):
+    path.write_text(path.read_text().replace('"format": 3', '"format": 5'))
+    with pytest.raises(Unavailable, match="format 5"):
         claim(tmp_path, OURS)
+
+
+@pytest.mark.parametrize(("old", "new"), [(1, 3), (2, 4)])
+def test_a_directory_of_an_earlier_release_is_marked_only_by_its_own_node(tmp_path: Path, old: int, new: int) -> None:
+    claim(tmp_path, OURS).release()
+    path = tmp_path / "directory.json"
+    before = path.read_text().replace('"format": 3', f'"format": {old}')
+    path.write_text(before)
+    for strangers in ((bytes(16), None), (OURS, bytes(16))):
+        with pytest.raises(Unavailable):
+            claim(tmp_path, *strangers)
+    assert path.read_text() == before
+    claim(tmp_path, OURS).release()
+    assert path.read_text() == before.replace(f'"format": {old}', f'"format": {new}')
 
 
 def test_volumes_without_a_name_beside_them_are_refused(tmp_path: Path) -> None:

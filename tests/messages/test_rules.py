@@ -37,7 +37,7 @@ FOREIGN_TEXT = {
     "importer/live/opening.py _why_refused": "another store's",
     "importer/live/requests.py authentication_failure": "another store's",
     "importer/live/versions.py _why_refused": "another store's",
-    "node/offline/cluster.py _linked": "only replaces a temporary path",
+    "consensus/linked_store.py linked_rows": "only replaces a temporary path",
     "operations/dispatch.py explained": "only avoids naming a header twice",
     "peers/join.py _refusal": "msgspec's, on a node of 0.1 or 0.2",
     "filesystem/rocksdb_errors.py cause_of": "RocksDB's",

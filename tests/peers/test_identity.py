@@ -67,8 +67,8 @@ def test_seeds_are_remembered(made, room):
 
 
 def test_another_format_is_refused_with_both_numbers(made):
-    change(made.directory / "identity", format=2, more="unknown")
-    with pytest.raises(Unavailable, match="has format 2, this version of mys3d reads format 1"):
+    change(made.directory / "identity", format=3, more="unknown")
+    with pytest.raises(Unavailable, match="has format 3, this version of mys3d reads format 2"):
         identity.load(made.directory)
 
 

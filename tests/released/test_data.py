@@ -178,7 +178,7 @@ def test_a_release_says_that_it_is_too_old_for_what_newer_software_left(release:
         node.start(release)
         assert node.process is not None
         assert node.process.wait(180) == 4  # the release may have to compile all its modules first
-        assert "this node ran newer software before" in node.log_tail()
+        assert "identity has format 2, this version of mys3d reads format 1" in node.log_tail()
         node.kill()
         start(node)
     finally:

@@ -34,7 +34,7 @@ def test_a_release_leaves_a_directory_with_shards_alone(release: Software, tmp_p
         before = files_in(folder)
         node.start(release, **state)
         eventually(lambda: not node.is_running, 120, "the release refuses to start")
-        assert node.process.returncode != 0 and "(format 2)" in node.log_tail()
+        assert node.process.returncode != 0 and "(format 4)" in node.log_tail()
     finally:
         node.kill()
     assert files_in(folder) == before

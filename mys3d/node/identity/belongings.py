@@ -36,7 +36,7 @@ _NAMES: Final = re.compile(
         (GENERATION|stamp\.json)(\.new)? | former(\.new)?(/.*)? | kept-[0-9a-f]{{12}}(/.*)?
         | (g|checkpoint|incoming|damaged)-\d+(\.tmp)?(/.*)? | {_ROCKSDB}
         | directory\.(json(\.new)?|new) | \d+\.(volume|new) | index\.lost | index(/({_ROCKSDB}))?
-        | \.whole-drive(\.new)? | \.emptied
+        | \.whole-drive(\.new)? | \.emptied | (checkpoint-)?needs-0\.14
     )
 """,
     re.VERBOSE,

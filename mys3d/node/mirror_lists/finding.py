@@ -17,7 +17,7 @@ from mys3d.config.sources import IDENTITY_NAME
 from mys3d.filesystem.durable import list_matching
 from mys3d.model.digest import digest_of
 from mys3d.node.mirror_lists import lists
-from mys3d.node.mirror_lists.lists import FORMAT, Evidence, MirrorList, Record, evidence_of
+from mys3d.node.mirror_lists.lists import FORMAT, UNMARKED_FORMAT, Evidence, MirrorList, Record, evidence_of
 from mys3d.runtime.decoding import decode_json
 
 LIST_NAME: Final = "mirrors.json"
@@ -158,4 +158,4 @@ def unpacked(path: Path, kind: type[T]) -> T | None:
 def read(path: Path) -> Record | None:
     """None: as for `unpacked`."""
     record = unpacked(path, Record)
-    return record if record is not None and record.format == FORMAT and record.lists else None
+    return record if record is not None and record.format in (UNMARKED_FORMAT, FORMAT) and record.lists else None

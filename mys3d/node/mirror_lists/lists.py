@@ -16,7 +16,8 @@ from typing import Final, Protocol
 
 import msgspec
 
-FORMAT: Final = 1
+FORMAT: Final = 2  # to releases before 0.14, a disk with it is missing
+UNMARKED_FORMAT: Final = 1  # of those releases, and of the note: it tells them that disks are missing
 FOLDER: Final = "mirror"  # in a directory for blobs
 
 
@@ -34,6 +35,7 @@ class MirrorList(msgspec.Struct, frozen=True):
     uses_home: bool = True  # False: an operator has removed the disk of the data directory
     forks: tuple[tuple[str, int], ...] = ()  # earlier histories, each with the last number that this one continues
     digests: dict[str, str] = {}  # of the files with identity and keys: they tell a rotten copy from a good one
+    is_marked: bool = False  # made by 0.14 or later, so all its disks got it in `FORMAT`
 
 
 class Record(msgspec.Struct, frozen=True):

@@ -11,9 +11,10 @@ from typing import Final
 
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.remembered import REMEMBERED_NAME
-from mys3d.config.sources import IDENTITY_NAME, LOOPBACK_NAME, NODE_FILE
+from mys3d.config.sources import IDENTITY_MARK, IDENTITY_NAME, LOOPBACK_NAME, NODE_FILE
 from mys3d.consensus.mirrors.mirror_set import Place, empty_place
 from mys3d.filesystem.durable import exists, list_matching, sync_folder, write_aside
+from mys3d.filesystem.format_numbers import renumbered
 from mys3d.model.digest import digest_of
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE
 from mys3d.node.identity import founding, rebirth, rejoining
@@ -37,13 +38,20 @@ def read_all(place: Path) -> Contents:
     require_list(place)
     contents = {name: _content(place / name) for name in NAMES}
     require_list(place)  # if the disk went meanwhile, its files would count as removed, in the other mirrors too
-    return contents
+    return _with_identity_format(contents, IDENTITY_MARK)
 
 
 def digests_of(contents: Contents) -> dict[str, str]:
     """Of identity and keys. Operators may edit the other files."""
+    # Marking the identity must not make it look rotten.
+    contents = _with_identity_format(contents, {new: old for old, new in IDENTITY_MARK.items()})
     guarded = [name for name in (*_KEYS, IDENTITY_NAME) if name in contents]
     return {name: digest_of(contents[name] or b"").hex() for name in guarded}
+
+
+def _with_identity_format(contents: Contents, changes: Mapping[int, int]) -> Contents:
+    identity = contents.get(IDENTITY_NAME)
+    return contents if identity is None else contents | {IDENTITY_NAME: renumbered(identity, changes)}
 
 
 def best_of(copies: Sequence[Contents], digests: Mapping[str, str]) -> Contents:

@@ -30,7 +30,7 @@ from mys3d.filesystem.spindles import Spindles
 from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
-from mys3d.node.mirror_lists.lists import FORMAT, Changes, MirrorList, Record, TooFewDisks
+from mys3d.node.mirror_lists.lists import FORMAT, UNMARKED_FORMAT, Changes, MirrorList, Record, TooFewDisks
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.locks import Locks, ResidentFiles
 from mys3d.node.mirrors.starting import Start
@@ -92,6 +92,7 @@ class Keeper:
         self.lock()
         before, node = found.evidence.newest, finding.node_in(self.config.data)
         wanted = replace(before, node=node or before.node, home=str(self.config.named_data), number=0)
+        wanted = replace(wanted, is_marked=True)
         if start.is_forced:
             own = found.records.get(self.config.data)
             forks = (*before.forks, (before.history, 0 if own is None else own.newest.number))[
@@ -185,7 +186,9 @@ class Keeper:
     def _first_list(self) -> MirrorList:
         data = self.config.data
         require_mounted(data, IDENTITY_NAME)
-        first = self._begin_history(MirrorList(_new_id(), 1, finding.node_in(data), str(data), {}, (), 0))
+        first = self._begin_history(
+            MirrorList(_new_id(), 1, finding.node_in(data), str(data), {}, (), 0, is_marked=True)
+        )
         first = replace(first, number=2, digests=files.digests_of(files.read_all(data)))
         self._commit(first)
         return first
@@ -307,7 +310,7 @@ class Keeper:
 
     def to_note(self, committed: MirrorList | None, proposed: MirrorList | None) -> bool:
         """A note that cannot be written is removed: it must not confirm an old list."""
-        state, record = self.config.state, Record(FORMAT, "", committed, proposed)
+        state, record = self.config.state, Record(UNMARKED_FORMAT, "", committed, proposed)
         if state is None:
             return False
         path = finding.note_path(state, self.config.named_data)

@@ -26,6 +26,8 @@ from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
 from mys3d.node.mirrors.stamping import Stamper
 from mys3d.node.mirrors.starting import Start
+from mys3d.node.ownership import format_marks
+from mys3d.node.ownership.survey import has_outer_registry
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 
@@ -56,6 +58,7 @@ class Metadata:
         """Raises StoreDamaged, Unavailable, OSError."""
         _lock(self._start, self.keeper)
         _refuse_damaged_files(self._start)
+        _mark(self._start)
         starting.warn_of_old_state(self._start)
         if self._start.is_forced:
             _give_up_vote(self.config, identities.load(self.config.data))
@@ -106,6 +109,24 @@ def _refuse_damaged_files(start: Start) -> None:
         Roster(Folder(start.config.data))
 
 
+def _mark(start: Start) -> None:
+    """Mark the directories that are known to be this node's. Raises OSError if that fails for its only metadata.
+
+    Any other one is marked when it is opened or gets the list, or else is out of service.
+    """
+    config, found, first = start.config, start.found, start.survey.at(start.config.data)
+    places = [*start.mirrors, *([] if found is None else found.records)]
+    places += [each.path for each in start.directories if first and each.blobs_id in first.roster.values()]
+    places += [config.named_registry] if has_outer_registry(config) else []
+    directories = [each for each in map(start.survey.at, dict.fromkeys(places)) if each is not None]
+    works = [partial(format_marks.mark, each, has_mirrors=found is not None) for each in directories]
+    for each, error in zip(directories, at_once(works, limits.mirror_files_seconds) if works else [], strict=True):
+        if error is not None and found is None and not each.blobs_id:
+            raise error
+        if error is not None:
+            log.warning("disks.not_marked", path=str(each.path), why=str(error))
+
+
 def _give_up_vote(config: NodeConfig, identity: Identity) -> None:
     """A journal that may be old has forgotten votes and acknowledgements: other voters must not rely on it."""
     log.error("this node starts from disks that may be out of date, as its operator has asked", data=str(config.data))
@@ -128,12 +149,17 @@ def _lock(start: Start, keeper: Keeper) -> None:
         at_once([partial(refuse_in_use, folder) for folder in folders], limits.mirror_files_seconds)
 
 
-def newest_mirror(config: NodeConfig) -> NodeConfig:
-    """The configuration with the newest mirror of a stopped node. Changes nothing. Raises Unavailable: it runs."""
+def newest_mirror(config: NodeConfig, *, to_write: bool = False) -> NodeConfig:
+    """The configuration with the newest mirror of a stopped node. Raises Unavailable: it runs.
+
+    Changes nothing, unless the caller is about `to_write` there: then the node is marked, which raises OSError.
+    """
     start = starting.newest(config)
     keeper = Keeper(start)
     try:
         _lock(start, keeper)
+        if to_write:
+            _mark(start)
     finally:
         keeper.unlock()
     return keeper.config
@@ -152,6 +178,7 @@ def only_mirror(config: NodeConfig) -> NodeConfig:
     keeper = Keeper(start)
     try:
         _lock(start, keeper)
+        _mark(start)
         keeper.open()
         if finding.node_in(keeper.config.data):
             Stamper(start, keeper).begin()

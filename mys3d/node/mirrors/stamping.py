@@ -29,7 +29,7 @@ from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.starting import Start, has_begun
-from mys3d.node.ownership import objections, stamps
+from mys3d.node.ownership import format_marks, objections, stamps
 from mys3d.node.ownership.probing import probe
 from mys3d.node.ownership.stamps import History, Stamp
 from mys3d.node.ownership.survey import has_outer_registry
@@ -51,6 +51,7 @@ class Stamper:
         self._node = ""
         self._has_run = False  # False: the disks were too full to record this run, and the next step tries again
         self._stamped: Final[set[str]] = set()
+        self._marked: Final[set[tuple[int, int]]] = set()
         self._taken: Final[dict[Path, tuple[int, int]]] = {}  # another disk may be mounted at such a path later
 
     def begin(self) -> None:
@@ -148,6 +149,15 @@ class Stamper:
             founding.keep_settings(finding.located(start.config, self._keeper.current[0]))
             self._keeper.copy_files()
         start.survey.relocate(self._keeper, start.config.blobs)
+        if start.survey.at(start.config.data) in start.survey.rewritten:
+            self._forget_paths_of_clone()
+
+    def _forget_paths_of_clone(self) -> None:
+        """The settings in a rewritten mirror name the mount points of the clone, which would become new directories."""
+        start, roster = self._start, Roster(self._keeper)
+        for path in (folder.path for folder in start.config.blobs):
+            if roster.id_at(path) is None and start.survey.at(path) is None:
+                roster.change(removed=path)
 
     def _is_of_stranger(self, stamp: Stamp | None) -> bool:
         """`recover` and `join --rejoin` change the id of a node, but continue its lineage."""
@@ -209,6 +219,9 @@ class Stamper:
         real, lineage = directory.real, self.history.lineage
         mount, inode = str(devices.mount_of(real)), stamps.inode_of(path)
         stamp = Stamp(stamps.FORMAT, self._node, lineage, str(real), mount, inode, is_stopped)
+        if directory.file_id not in self._marked:
+            format_marks.mark(directory, has_mirrors=self._keeper.listed is not None)
+            self._marked.add(directory.file_id)
         if stamp != directory.stamp:
             write_aside(path / STAMP_FILE, finding.packed(stamp))
         self._stamped.update((str(path), str(real)))

@@ -112,7 +112,7 @@ def _by_lists(start: Start) -> Start:
     if newer_elsewhere(start) is not None:  # the note of this place has been out of date since the node left it
         start = replace(start, is_forced=not replace(found.evidence, is_noted=False).is_proven)
     if start.is_forced and config.accepted_loss != found.evidence.newest.number:
-        raise _doubt(config, found)
+        raise _doubt(config, found, start.survey.rewritten)
     return start.using(_sound(found.usable)) if found.usable else start
 
 
@@ -234,8 +234,13 @@ def disk_name(place: Path, home: Path) -> Path:
     return place if place == home or place.name != finding.FOLDER else place.parent
 
 
-def _doubt(config: NodeConfig, found: Found) -> Unproven:
+def _doubt(config: NodeConfig, found: Found, rewritten: Sequence[Directory]) -> Unproven:
     number, missing = found.evidence.newest.number, _missing(found)
+    if rewritten:
+        disks, best = objections.names_of(rewritten), disk_name(found.best or found.home, found.home)
+        is_left = all(each.path != found.best for each in rewritten)
+        message_id = "ownership.rewritten" if is_left else "ownership.all-rewritten"
+        return Unproven(Message(message_id, disks=disks, best=best, number=number), number)
     rollback: Message | str = ""
     if config.state is not None and found.records and evidence_of(list(found.records.values()), None).is_proven:
         rollback = Message("ownership.after-rollback", note=finding.note_path(config.state, config.named_data))

@@ -9,7 +9,6 @@ Source: Ongaro & Ousterhout 2014, "In Search of an Understandable Consensus Algo
 import errno
 import fcntl
 import os
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
@@ -22,8 +21,7 @@ from mys3d.blobs import examine, record, scan, volume
 from mys3d.blobs import identity as blob_identity
 from mys3d.blobs.roster import BLOBS, Roster
 from mys3d.config import NodeConfig
-from mys3d.consensus.generation_files import GenerationFiles
-from mys3d.consensus.store import RocksStore
+from mys3d.consensus.linked_store import linked_rows, store_in
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import Folder, list_matching
 from mys3d.messages import Message
@@ -47,7 +45,6 @@ from mys3d.registry.transaction import Reader
 
 _READ_ERRORS: Final = (Unavailable, RowDamaged, OSError)
 _LOCK: Final = "LOCK"  # RocksDB's, which a running node holds
-_NOT_LINKED: Final = (_LOCK, "LOG", "rocksdict-config.json")
 
 
 class Refused(Exception):
@@ -265,7 +262,7 @@ class StoppedNodes:
         errors = []
         for has_store, has_journal in ((True, True), (False, True), (True, False)):
             try:
-                store = _store_of(mirror.config.registry_path) if has_store else None
+                store = store_in(mirror.config.registry_path) if has_store else None
                 attempt = replace(mirror, store=store, has_journal=has_journal)
                 with _rows(attempt) as rows:
                     summary = _summary_of(attempt, rows)
@@ -345,13 +342,6 @@ def _share(locks: ExitStack, directory: Path, path: Path, lock: Callable[[int, i
             raise
 
 
-def _store_of(registry: Path) -> Path:
-    """Raises Unavailable, OSError."""
-    files = GenerationFiles(registry)
-    name = files.current()
-    return registry if name is None else files.directory(name)
-
-
 def _has_identity(folder: Path) -> bool:
     """False after any error too: the other files of a failing disk may still be readable."""
     return os.path.exists(folder / blob_identity.FILE)
@@ -361,7 +351,7 @@ def _has_identity(folder: Path) -> bool:
 def _rows(mirror: _Mirror) -> Iterator[Reader]:
     """Raises Unavailable, RowDamaged, OSError."""
     with ExitStack() as stack:
-        rows = MemoryRows() if mirror.store is None else stack.enter_context(_linked(mirror.store))
+        rows = MemoryRows() if mirror.store is None else stack.enter_context(linked_rows(mirror.store))
         if not mirror.has_journal:
             yield rows
             return
@@ -369,20 +359,6 @@ def _rows(mirror: _Mirror) -> Iterator[Reader]:
         if not list_matching(journal, "*.log"):
             raise Unavailable(f"{journal} is missing")
         yield recovering.replayed(mirror.config, mirror.identity, rows)
-
-
-@contextmanager
-def _linked(store: Path) -> Iterator[Reader]:
-    """Open a store through symbolic links: rocksdict 0.3.29 writes a file into it even when it is opened read-only."""
-    with tempfile.TemporaryDirectory(prefix="mys3d-registry-") as links:
-        for file in store.iterdir():
-            if not file.name.startswith(_NOT_LINKED):
-                Path(links, file.name).symlink_to(file)
-        try:
-            with closing(RocksStore(Path(links), is_read_only=True)) as opened:
-                yield opened.reader()
-        except Unavailable as error:
-            raise Unavailable(str(error).replace(links, str(store))) from error
 
 
 def _summary_of(mirror: _Mirror, rows: Reader) -> _Summary:

@@ -5,6 +5,7 @@ A machine that holds blobs joins only the cluster that they belong to.
 """
 
 from dataclasses import replace
+from functools import partial
 
 import structlog
 import trio
@@ -50,7 +51,7 @@ async def join_cluster(
     except ValueError as error:
         raise Unavailable(str(error)) from error
     if is_rejoin:
-        config = await trio.to_thread.run_sync(newest_mirror, config)
+        config = await trio.to_thread.run_sync(partial(newest_mirror, config, to_write=True))
     else:
         founding.check_registry_is_new(config)
     former = _former_identity(config) if is_rejoin else None

@@ -66,6 +66,7 @@ async def look(config: NodeConfig) -> Holdings:
     No row and no blob changes, but the blobs are opened as at a start, which writes their index and cuts torn records.
     """
     identity, roster = identities.load(config.data), Unsaved(config.data)
+    newest_mirror(config, to_write=True)
     survey = starting.newest(config).survey
     survey.relocate(roster, config.blobs)
     for path in survey.distrusted:  # it may be a disk of the original of this copy
@@ -104,7 +105,7 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
     Raises Unavailable: its files are damaged, or it does not have the keys of its cluster.
     """
     if not refounding.has_rows(config.data):
-        config = newest_mirror(config)
+        config = newest_mirror(config, to_write=True)
         before = identities.load(config.data)
         source = sources.choose(config, before)
         with _rows(source) as rows:

@@ -11,7 +11,7 @@ Invariant: a stored path never leads from a copy into its original. Source: docs
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -27,6 +27,7 @@ from mys3d.node.mirror_lists.lists import Record
 from mys3d.node.ownership import stamps
 from mys3d.node.ownership.probing import Directory, around, listed_paths, probe_all
 from mys3d.node.ownership.resident import held_place
+from mys3d.node.ownership.rewritten import rewritten_among
 
 _HOPS: Final = 3  # from a disk to the mirrors in its list, to newer mirrors, and to the blobs in their roster
 
@@ -44,6 +45,7 @@ class Survey:
     strangers: tuple[Directory, ...]  # named, and of another node
     is_copy: bool
     distrusted: frozenset[Path]  # stored paths of missing blob directories, which only the operator may confirm
+    rewritten: tuple[Directory, ...] = ()  # of `own`: older software has replaced their lists, so they count as missing
 
     @property
     def best(self) -> Path:
@@ -113,10 +115,10 @@ def survey_of(data: Path, others: Iterable[Path], state: Path | None, hints: Seq
     distrusted -= set(paths)
     followed = [each for each in followed if not any(each.path in around(path) for path in distrusted)]
     own = [*named, *followed]
-    home = _home_of(data, own, search, is_settled=not is_copy and bool(in_place or not named))
+    rewritten = rewritten_among(own)
+    home = _home_of(data, own, rewritten, search, is_settled=not is_copy and bool(in_place or not named))
     note = None if state is None or is_copy else finding.read(finding.note_path(state, home))
-    records = {each.path: each.record for each in own if each.record and search.is_related(each.record)}
-    found = finding.sort_out(home, records, note if note and search.is_related(note) else None)
+    found = _by_lists(home, own, rewritten, search, note)
     unfollowed = tuple(each for each in hinted if each not in followed)
     return Survey(
         home,
@@ -128,7 +130,21 @@ def survey_of(data: Path, others: Iterable[Path], state: Path | None, hints: Seq
         search.strangers,
         is_copy,
         frozenset(distrusted),
+        tuple(rewritten),
     )
+
+
+def _by_lists(
+    home: Path, own: Sequence[Directory], rewritten: Sequence[Directory], search: "_Search", note: Record | None
+) -> Found | None:
+    """Rewritten mirrors are better than none, but never proven."""
+    records = {each: each.record for each in own if each.record and search.is_related(each.record)}
+    sound = {each.path: record for each, record in records.items() if each not in rewritten}
+    found = finding.sort_out(home, sound, note if note and search.is_related(note) else None)
+    if not rewritten or (found and found.best and all(found.best != each.path for each in rewritten)):
+        return found
+    found = finding.sort_out(home, {each.path: record for each, record in records.items()}, None)
+    return found and replace(found, evidence=replace(found.evidence, agreeing=()))
 
 
 class _Search:
@@ -277,12 +293,15 @@ def _has_moved(directory: Directory) -> bool:
     return False
 
 
-def _home_of(data: Path, own: Sequence[Directory], search: _Search, *, is_settled: bool) -> Path:
+def _home_of(
+    data: Path, own: Sequence[Directory], rewritten: Sequence[Directory], search: _Search, *, is_settled: bool
+) -> Path:
     """The data directory. `is_settled`: the node is where it was, so a missing disk is expected at its stored path."""
     homes = [each.path for each in sorted(own, key=lambda each: not each.node) if each.is_data_directory]
     if data in homes or not own:
         return data
-    records = [each.record.newest for each in own if each.record and search.is_related(each.record)]
+    sound = [each for each in own if each not in rewritten]
+    records = [each.record.newest for each in sound if each.record and search.is_related(each.record)]
     if not records:
         return homes[0] if homes and any(each.path.is_relative_to(data) for each in own) else data
     stored = Path(max(records, key=lambda each: each.number).home)
