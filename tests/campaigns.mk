@@ -148,8 +148,8 @@ operators: setup ## Add, move, drain and replace nodes under load
 lost-node: setup ## Replace and remove dead nodes
 	@$(campaign) tests/system/test_members.py tests/system/test_departures.py $(ARGS)
 
-# short: SCALE=0.2 K="join_and_leave and 0.12 and first-killed"
-upgrades: setup ## Upgrade clusters of 0.1, 0.2 and 0.12 node by node, under load
+# short: SCALE=0.2 K="join_and_leave and 0.13 and first-killed"
+upgrades: setup ## Upgrade clusters of 0.1, 0.2, 0.12 and 0.13 node by node, under load
 	@$(campaign) -m "" tests/released $(ARGS)
 
 # short: SCALE=0.01

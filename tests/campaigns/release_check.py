@@ -31,9 +31,10 @@ LONG_FORMS: Final = {
     "simulate-combined": {"simulate-combined": ["SEED=1", "SEEDS=300"]},
     "mutants": {"mutants": []},
     "upgrades": {
-        "upgrades-from-0.12": ["K=not 0.2 and not (0.1 and not 0.12)"],
+        "upgrades-from-0.13": ["K=not 0.12 and not 0.2 and not (0.1 and not 0.13)"],
+        "upgrades-from-0.12": ["K=0.12", "SCALE=0.1"],
         "upgrades-from-0.2": ["K=0.2", "SCALE=0.1"],
-        "upgrades-from-0.1": ["K=0.1 and not 0.12 and not 0.2", "SCALE=0.1"],
+        "upgrades-from-0.1": ["K=0.1 and not 0.12 and not 0.13 and not 0.2", "SCALE=0.1"],
     },
     "installs": {"installs": []},
 }

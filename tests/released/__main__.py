@@ -2,7 +2,7 @@
 
 Law: nothing of an archive is written by the software that is here. It holds the directory twice: as it is after
 SIGKILL, when the journal has to be replayed, and after a stop in good order. From 0.2 on it also holds a backup,
-and from 0.12 on the directories of `setups`, which only root can write.
+from 0.12 on the directories of `setups`, which only root can write, and from 0.13 on those of `tiered`.
 Without arguments only missing archives are made; `python -m tests.released 0.2` makes that one again.
 """
 
@@ -15,13 +15,13 @@ import tempfile
 from pathlib import Path
 from typing import Any, Final
 
-from tests.released import setups, shapes
+from tests.released import setups, shapes, tiered
 from tests.released.answers import answers, lost
 from tests.released.contents import Keys, broken_off, fill, generated_key
 from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, archive_of, shapes_file_of
 from tests.released.features import fill_features
 from tests.released.promises import delivered, promises_of
-from tests.released.software import FIRST, RELEASES, THIRD, Node, Release, Software, released
+from tests.released.software import FIRST, FOURTH, RELEASES, THIRD, Node, Release, Software, released
 
 _NOBODY: Final = (1 << 22) + 1  # a process id above the highest that Linux gives
 _VOLUME: Final = "blobs/00000001.volume"
@@ -64,12 +64,15 @@ def make(release: Release, place: Path) -> None:
         document["events"] = _try_promises(software, _copy(place, "tried"), keys)
     _forget_process(place / KILLED / "node.json")
     _shrink(place / KILLED / _VOLUME, (place / STOPPED / _VOLUME).stat().st_size)
-    (place / EXPECTED).write_text(json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
     names = [KILLED, STOPPED, EXPECTED, *([BACKUP] if has_features else [])]
     if release.level >= THIRD.level:
         setups.write_coded(software, place)
         setups.write_witnessed(software, place)
         names += [setups.CODED, setups.CODED_BACKUP, setups.WITNESSED]
+    if release.level >= FOURTH.level:
+        document[tiered.TIERED] = tiered.write(software, place)
+        names += [tiered.TIERED, tiered.TIERED_BACKUP]
+    (place / EXPECTED).write_text(json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
     if release == RELEASES[-1]:
         text = subprocess.check_output([sys.executable, shapes.__file__], env=software.environment())
         shapes_file_of(release).write_bytes(text)

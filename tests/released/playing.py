@@ -27,7 +27,7 @@ from mys3d.cli.admin_client import authorization, exchange, places_of
 from mys3d.cli.nodes import read_node, running_nodes
 from tests.free_ports import free_port_run
 from tests.released.setups import KEY_SETTINGS, ROOT_KEY
-from tests.released.software import READY_SECONDS, STOP_SECONDS, Node, Software, eventually
+from tests.released.software import FIRST, READY_SECONDS, SECOND, STOP_SECONDS, THIRD, Node, Software, eventually
 
 SCENARIOS: Final = Path(__file__).with_name("scenarios")
 Result = tuple[str, dict[str, Any]]  # a step as it is written, and what came of it
@@ -205,7 +205,7 @@ class Player:
             self._ending.callback(subprocess.run, ["umount", "--lazy", path], check=True)
 
     def step_start(self, name: str, token: str | None = None, *options: str) -> None:
-        """Start a node, which joins if it has a token. `$NAME` becomes its S3 endpoint."""
+        """Start a node, which joins if it has a token. `$NAME` and `$NAME_admin` become its endpoints."""
         if name not in self._nodes:
             self.step_mount(name)
             self._nodes[name] = Node(name, self._folder / name)
@@ -213,9 +213,9 @@ class Player:
         node = self._nodes[name]
         node.start(self._software, *options, token=token, **KEY_SETTINGS)
         node.wait_until_ready()
-        if self._software.release is not None:  # up to 0.12, a node is ready a moment before commands find it
+        if self._software.release in (FIRST, SECOND, THIRD):  # they are ready a moment before commands find them
             eventually(lambda: read_node(node.data) is not None, READY_SECONDS, f"{name} is found", _POLL_SECONDS)
-        self._variables[name] = node.s3
+        self._variables |= {name: node.s3, f"{name}_admin": f"http://127.0.0.1:{node.port + 1}"}
 
     def step_dev(self, name: str) -> None:
         """Start `mys3d dev` with one node."""

@@ -21,9 +21,13 @@ _TESTS_WITH_ENTRIES: Final = (
     "tests/registry",
     "tests/importer/test_keys.py",
     "tests/operations/test_replicas.py",
-    *(f"tests/duties/test_{name}.py" for name in ("key_uses", "watchlist", "rotation", "backups", "restores")),
-    *(f"tests/admin/test_{name}.py" for name in ("schedules", "targets", "imports", "import_control", "restores")),
-    *(f"tests/admin/test_{name}.py" for name in ("replication", "replica_verification", "damage", "snapshots")),
+    "tests/duties/membership/test_key_rotation.py",
+    "tests/admin/integrity/test_damage.py",
+    *(f"tests/duties/monitoring/test_{name}.py" for name in ("key_uses", "registry_warnings")),
+    *(f"tests/duties/buckets/test_{name}.py" for name in ("backups", "restores", "snapshot_schedules")),
+    *(f"tests/admin/buckets/test_{name}.py" for name in ("restores", "snapshots")),
+    *(f"tests/admin/transfer/test_{name}.py" for name in ("schedules", "targets", "imports", "import_control")),
+    *(f"tests/admin/transfer/test_{name}.py" for name in ("replication", "replica_verification")),
 )
 
 

@@ -36,13 +36,14 @@ _ABOUT_THIS_PYTHON: Final = "this Python "  # warnings of the doctor
 _TYPE_ONLY: Final = (
     r"/(id|snapshot_id|index|applied_index|term|lag|epoch|sealed|rows_compared|version)$",  # positions in the log
     r"/(up_seconds|age_seconds|known_seconds|used_at|looked_at|since|\w*_since|ms)$",
-    r"/(agent|python|device|confirm|next|number|peers_received|peers_sent)$",
+    r"/(agent|python|device|confirm|next|number|port|peers_received|peers_sent)$",
     r"/(lines_count|reclaimable_bytes)$",
     r"/(disks|directories|shards)/\*/(blobs_count|held_bytes|shards_count|shard_bytes|directory)$",  # by random ids
     r"status.*/disks/\*/metadata$",  # also which mirror a lower `survive` gives up
     r"(disk|survive).*/copied_bytes$",
     r"(call history.* /json/(?!nodes|away|step)\w+|bucket-trend.*/points)$",  # sampled in the background
     r"snapshot schedule json .*/snapshots$",  # the schedule takes its first one in the background
+    r"snapshot (schedule|release) locked .* /json/snapshots$",  # one more at midnight, and named by the date
     r"status.* /json/nodes/\*/role$",  # any voter may win an election
     r"backup-hold.*/(snapshot|files)$",
 )

@@ -92,21 +92,26 @@ def copy_disks(node: Node, folder: Path) -> Node:
 
 @contextmanager
 def coded_machine(software: Software, folder: Path) -> Iterator[Node]:
-    """Needs root: only separate file systems count as disks."""
-    node = coded_node(folder / "mounted")
+    with on_own_disks(software, node := coded_node(folder / "mounted")):
+        fill_history(node, ROOT_KEY)
+        check_history(node, ROOT_KEY)
+        assert is_coded(node)
+        yield node
+
+
+@contextmanager
+def on_own_disks(software: Software, node: Node, **settings: str) -> Iterator[None]:
+    """Run a node until it is healthy. Needs root: only separate file systems count as disks."""
     with ExitStack() as ending:
         for disk in node.disks:
             disk.mkdir(parents=True)
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g,mode=700", "none", disk], check=True)
             ending.callback(subprocess.run, ["umount", disk], check=True)
         ending.callback(node.kill)
-        node.start(software, **KEY_SETTINGS)
+        node.start(software, **KEY_SETTINGS, **settings)
         node.wait_until_ready()
         wait_until_healthy(node, 1)
-        fill_history(node, ROOT_KEY)
-        check_history(node, ROOT_KEY)
-        assert is_coded(node)
-        yield node
+        yield
 
 
 def write_witnessed(software: Software, folder: Path) -> None:

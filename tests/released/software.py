@@ -48,7 +48,8 @@ class Release:
 FIRST: Final = Release("0.1", "62468d6", 1)
 SECOND: Final = Release("0.2", "2e4f6b1", 2)
 THIRD: Final = Release("0.12", "2ceb1c58", 3)
-RELEASES: Final = (FIRST, SECOND, THIRD)
+FOURTH: Final = Release("0.13", "3d2c094f", 4)
+RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """A script that runs many commands of the `mys3d` on its path in one process: a line of JSON in, and one out.
 
-Its first line lists the commands and admin calls of that software. It uses only what release 0.12 has too.
+Its first line lists the commands and admin calls of that software. It uses only what the last release has too.
 """
 
 import http.client

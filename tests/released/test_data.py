@@ -13,13 +13,14 @@ from tests.released.contents import OPEN_KEY, PART, UPLOADS, Keys, finish
 from tests.released.data import BACKUP, KILLED, STOPPED, unpacked
 from tests.released.features import ENCRYPTED, GUARDED, UNTIL
 from tests.released.promises import DENIED, PROMISES, delivered, promises_of
-from tests.released.software import FIRST, SECOND, THIRD, TODAY, Node, Release, Software, eventually
+from tests.released.software import FIRST, FOURTH, RELEASES, SECOND, THIRD, TODAY, Node, Release, Software, eventually
 
 
 @dataclass
 class Opened:
     """A node of today in a directory of a release."""
 
+    release: Release
     node: Node
     keys: Keys
     document: dict[str, Any]  # what the release answered
@@ -36,15 +37,16 @@ def open_directory(release: Release, name: str, folder: Path) -> Iterator[Opened
     first_key = (node.data / "cluster.key").read_bytes()
     try:
         start(node)
-        yield Opened(node, document["keys"], document, answers(node, document["keys"], release != FIRST), first_key)
+        keys = document["keys"]
+        yield Opened(release, node, keys, document, answers(node, keys, release != FIRST), first_key)
     finally:
         node.kill()
 
 
-def restore(backup: Path, data: Path, root: dict[str, str]) -> None:
-    words = TODAY.words("restore", str(backup), "--data", str(data), "--name", "n1", "--bind", "127.0.0.1", "--yes")
-    environment = TODAY.environment(MYS3D_ACCESS_KEY=root["access_key"], MYS3D_SECRET_KEY=root["secret_key"])
-    subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, timeout=120, check=True)
+def restore(backup: Path, data: Path, root: dict[str, str], **settings: str) -> None:
+    settings |= {f"MYS3D_{name.upper()}": value for name, value in root.items()}
+    done = TODAY.run("restore", str(backup), "--name", "n1", "--bind", "127.0.0.1", "--yes", data=data, **settings)
+    assert done.returncode == 0, done.stderr
 
 
 def start(node: Node) -> None:
@@ -80,19 +82,26 @@ def of_second(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
 
 
 @pytest.fixture(
-    scope="module", params=[KILLED, *(pytest.param(each, marks=pytest.mark.slow) for each in (STOPPED, BACKUP))]
+    scope="module",
+    params=[
+        *(pytest.param((THIRD, name), marks=pytest.mark.slow) for name in (KILLED, STOPPED, BACKUP)),
+        (FOURTH, KILLED),
+        pytest.param((FOURTH, STOPPED), marks=pytest.mark.campaign),  # test_tiered.py opens stopped disks in CI
+        pytest.param((FOURTH, BACKUP), marks=pytest.mark.slow),
+    ],
+    ids=lambda pair: "{}-{}".format(*pair),
 )
-def of_third(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
-    yield from open_directory(THIRD, request.param, tmp_path_factory.mktemp("third"))
+def of_later(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
+    yield from open_directory(*request.param, tmp_path_factory.mktemp("later"))
 
 
-def test_todays_software_answers_and_acts_as_release_0_12_did(of_third: Opened) -> None:
-    check_answers(of_third)
-    for promise in promises_of(THIRD):
-        promise(of_third.node, of_third.keys)
-    assert list(lost(of_third.document["events"], delivered(of_third.node))) == []
-    append_to_old_objects(of_third)
-    finish_the_upload_and_restart(of_third, lambda: of_third.node.ask("rotate"))
+def test_todays_software_answers_and_acts_as_the_release_did(of_later: Opened) -> None:
+    check_answers(of_later)
+    for promise in promises_of(of_later.release):
+        promise(of_later.node, of_later.keys)
+    assert list(lost(of_later.document["events"], delivered(of_later.node))) == []
+    append_to_old_objects(of_later)
+    finish_the_upload_and_restart(of_later, lambda: of_later.node.ask("rotate"))
 
 
 def append_to_old_objects(opened: Opened) -> None:
@@ -126,7 +135,7 @@ def test_an_upload_of_release_0_1_is_finished_and_all_stays_under_new_keys(of_fi
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("writer", [SECOND, THIRD], ids=str)
+@pytest.mark.parametrize("writer", RELEASES[1:], ids=str)
 def test_a_backup_of_a_release_is_verified(writer: Release, tmp_path: Path) -> None:
     unpacked(writer, tmp_path)
     words = TODAY.words("backup", "verify", str(tmp_path / BACKUP), "--read-data")

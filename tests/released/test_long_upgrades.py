@@ -18,7 +18,7 @@ from tests.released.contents import fill
 from tests.released.features import fill_features
 from tests.released.promises import promises_of
 from tests.released.rolling import Rolling, at
-from tests.released.software import FIRST, THIRD, TODAY, Software, eventually
+from tests.released.software import FIRST, RELEASES, TODAY, Software, eventually
 
 pytestmark = pytest.mark.campaign
 Form = Callable[..., Rolling]
@@ -135,7 +135,7 @@ def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     assert cluster.crashes + cluster.complaints() == []
 
 
-@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+@pytest.mark.parametrize("release", RELEASES[2:], indirect=True, ids=str)
 def test_erasure_coding_is_switched_on_while_versions_are_mixed(form: Form) -> None:
     cluster, root_key = form(), {"access_key": KEYS.access_key, "secret_key": KEYS.secret_key}
     cluster.upgrade("n2")
@@ -153,7 +153,7 @@ def test_erasure_coding_is_switched_on_while_versions_are_mixed(form: Form) -> N
     assert cluster.crashes + cluster.complaints() == []
 
 
-@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+@pytest.mark.parametrize("release", RELEASES[2:], indirect=True, ids=str)
 def test_two_machines_and_a_witness_are_upgraded_node_by_node(release: Software, tmp_path: Path) -> None:
     with setups.witnessed_cluster(release, tmp_path) as nodes:
         for node in nodes:

@@ -20,7 +20,7 @@ from tests.released.data import shapes_file_of
 from tests.released.entries import replay
 from tests.released.recording import ENTRIES_FILE
 from tests.released.shapes import record_name
-from tests.released.software import RELEASES, SECOND, THIRD, Software
+from tests.released.software import RELEASES, SECOND, Software
 
 REPLAY = """
 import json, sys
@@ -60,7 +60,7 @@ def rows_of(release: Software, machine: Recording) -> dict[bytes, bytes]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [SECOND, THIRD], indirect=True, ids=str)
+@pytest.mark.parametrize("release", RELEASES[1:], indirect=True, ids=str)
 def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -> None:
     machine = Recording()
     machine.done(replace(make.initialise("n1"), level=release.release.level))
@@ -88,7 +88,7 @@ def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+@pytest.mark.parametrize("release", RELEASES[2:], indirect=True, ids=str)
 def test_restores_renames_and_copies_are_counted_as_the_release_counts_them(release: Software) -> None:
     machine, dice = Recording(), Random(1)
     machine.initialised().join("n2")

@@ -20,15 +20,13 @@ with_last_release = pytest.mark.parametrize("release", RELEASES[-1:], indirect=T
 each_scenario = pytest.mark.parametrize("name", NAMES)
 
 # A pattern for each intended difference, with the words of the changelog that announce it.
-CORRECTIONS = {
-    r'mys3d config check .*/notes/\*: was "(S3|DB_BOLT)_.*, is "MYS3D_': "`config check` name the `MYS3D_` variables",
-    r"mys3d group create SNAPSHOTS .*/exit: was 7, is 1$": 'contained "snapshot"',
-}
+CORRECTIONS: dict[str, str] = {}
 # The commands of which only refusals are recorded.
 NEVER_SUCCEED = {
     "start|join|dev": "they run until they are stopped, and start the nodes of every scenario",
     "server": "it runs until it is stopped; test_setups.py starts it",
     "kubernetes rollout": "it runs until it is stopped, and needs the API server of Kubernetes",
+    "service install": "it changes the accounts and services of the machine",
     "bench .*": "they print measurements, and take their time for them",
 }
 # A record that was printed instead of its text, or a placeholder that was not filled.

@@ -1,4 +1,4 @@
-"""Four erasure-coded disks, their backup, and two machines with a witness, as release 0.12 left them.
+"""Four erasure-coded disks, their backup, and two machines with a witness, as releases from 0.12 on left them.
 
 The directories are unpacked to other paths than they had, so most tests also move their nodes.
 """
@@ -17,24 +17,31 @@ from tests.node.ownership.machine import listing
 from tests.released import setups
 from tests.released.data import unpacked
 from tests.released.setups import COMPRESSED, NOW, PLAIN, ROOT_KEY, SNAPSHOT, THEN, check_history, objects_of
-from tests.released.software import THIRD, TODAY, Node, Software, eventually
+from tests.released.software import FOURTH, THIRD, TODAY, Node, Release, Software, eventually
 from tests.released.test_data import restore
 
 Start = Callable[..., None]
+each_release = pytest.mark.parametrize("writer", [THIRD, FOURTH], ids=str)
+# test_tiered.py restores a backup of 0.13, and checks its locks and stamps.
+WITHOUT_0_13_IN_CI = [THIRD, pytest.param(FOURTH, marks=pytest.mark.campaign)]
 
 
 @pytest.fixture
-def start(tmp_path: Path) -> Iterator[Start]:
+def start(writer: Release, tmp_path: Path) -> Iterator[Start]:
     def launch(node: Node, *options: str) -> None:
         ending.callback(node.kill)
         node.start(TODAY, *options, MYS3D_STATE=str(tmp_path / "state"))
 
-    unpacked(THIRD, tmp_path)
+    unpacked(writer, tmp_path)
     with ExitStack() as ending:
         yield launch
 
 
-@pytest.mark.parametrize("lost_count", [0, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("writer", "lost_count"),
+    [(THIRD, 0), *(pytest.param(each, 1, marks=pytest.mark.slow) for each in (THIRD, FOURTH))],
+    ids=str,
+)
 def test_coded_disks_serve_their_objects_and_snapshots(start: Start, tmp_path: Path, lost_count: int) -> None:
     """Here they share a file system, so the node also begins to convert the shards back to copies."""
     node = setups.coded_node(tmp_path)
@@ -46,8 +53,9 @@ def test_coded_disks_serve_their_objects_and_snapshots(start: Start, tmp_path: P
 
 
 @pytest.mark.slow
-def test_coded_disks_are_exported(tmp_path: Path) -> None:
-    unpacked(THIRD, tmp_path)
+@each_release
+def test_coded_disks_are_exported(writer: Release, tmp_path: Path) -> None:
+    unpacked(writer, tmp_path)
     words = TODAY.words("export", *map(str, setups.coded_node(tmp_path).disks), str(tmp_path / "files"))
     subprocess.run(words, env=TODAY.environment(), timeout=120, check=True)
     for bucket in (PLAIN, COMPRESSED):
@@ -55,6 +63,7 @@ def test_coded_disks_are_exported(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("writer", WITHOUT_0_13_IN_CI, ids=str)
 def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start, tmp_path: Path) -> None:
     node = Node("n1", tmp_path / "restored")
     restore(tmp_path / setups.CODED_BACKUP, node.data, ROOT_KEY)
@@ -66,6 +75,7 @@ def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start,
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("writer", WITHOUT_0_13_IN_CI, ids=str)
 def test_old_snapshots_are_locked_and_old_objects_raise_the_alarm(start: Start, tmp_path: Path) -> None:
     node = setups.coded_node(tmp_path)
     start(node)
@@ -95,6 +105,7 @@ def test_old_snapshots_are_locked_and_old_objects_raise_the_alarm(start: Start, 
 
 
 @pytest.mark.slow
+@each_release
 def test_a_witness_still_lets_one_of_two_machines_serve(start: Start, tmp_path: Path) -> None:
     first, second, witness = nodes = setups.witnessed_nodes(tmp_path)
     start(first)
@@ -110,7 +121,7 @@ def test_a_witness_still_lets_one_of_two_machines_serve(start: Start, tmp_path: 
 
 @pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting disks needs root")
-@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+@pytest.mark.parametrize("release", WITHOUT_0_13_IN_CI, indirect=True, ids=str)
 def test_no_command_for_a_copy_reaches_disks_that_were_upgraded_in_place(release: Software, tmp_path: Path) -> None:
     with setups.coded_machine(release, tmp_path) as node, ExitStack() as ending:
         node.stop()

@@ -18,9 +18,7 @@ from tests.released.software import RELEASES, ROOT
 
 LAST = RELEASES[-1]
 # Changes since the last release that the tables cannot see, each with the code that waits for the present level.
-GUARDED_BY_HAND = {
-    "Proposal(format) gained fence: NoneType | SecretFence(access_key) = None": "ports.secret_fences.fence_for_log",
-}
+GUARDED_BY_HAND: dict[str, str] = {}
 
 
 def series_of(version: str) -> str:

@@ -7,11 +7,12 @@ from mys3d.cli.admin_client import ask_any
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.cluster import BUCKET, KEYS
 from tests.campaigns.workload import Plan, Workload
+from tests.released import tiered
 from tests.released.answers import answer
 from tests.released.features import PUT_ONLY
 from tests.released.rolling import Rolling, at
 from tests.released.setups import check_history, fill_history
-from tests.released.software import FIRST, SECOND, TODAY, eventually
+from tests.released.software import FIRST, FOURTH, SECOND, TODAY, eventually
 from tests.system.conftest import s3_client
 
 LOOKED_AT = b"more than the log carries " * 1000
@@ -30,6 +31,8 @@ def test_a_cluster_is_upgraded_node_by_node_and_nothing_is_lost(form: Callable[[
                 (features_of_0_2_wait if cluster.release.release == FIRST else features_of_0_2_work)(cluster)
                 is_older = cluster.release.release in (FIRST, SECOND)
                 (features_of_0_12_wait if is_older else features_of_0_12_work)(cluster)
+                if cluster.release.release.level >= FOURTH.level:
+                    features_of_0_13_work(cluster)
         cluster.wait_until_upgraded()
         cluster.say(TODAY, "n1", "user", "limit", "ann", "read-only")  # which 0.1 does not know
         cluster.join(TODAY, cluster.say(TODAY, "n1", "token").strip())
@@ -62,6 +65,15 @@ def features_of_0_12_work(cluster: Rolling) -> None:
     destination = str(cluster.places[0].data.with_name("backups"))
     cluster.say(TODAY, cluster.new[0], "backup", destination, "--metadata")
     cluster.say(cluster.release, cluster.old[0], "backup", destination, "--metadata", "--keep", "1")
+
+
+def features_of_0_13_work(cluster: Rolling) -> None:
+    root_key = {"access_key": KEYS.access_key, "secret_key": KEYS.secret_key}
+    tiered.fill(at(cluster, cluster.new[0]), root_key)
+    tiered.check(at(cluster, cluster.old[0]), root_key)
+    for name in (cluster.new[0], cluster.old[0]):
+        refused = cluster.run(TODAY, name, "snapshot", "delete", tiered.LOGS, tiered.LOCKED, "--yes")
+        assert refused.returncode and "is locked until" in refused.stderr, refused
 
 
 def features_of_0_2_work(cluster: Rolling) -> None:
