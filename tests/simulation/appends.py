@@ -12,6 +12,7 @@ from blake3 import blake3
 
 from mys3d.api.services import Services
 from mys3d.operations.storing import PutObject, put_object
+from mys3d.registry import members
 from tests.simulation.history import History
 from tests.simulation.node import BUCKET, SimulatedNode
 from tests.simulation.workload import KEYS, PLAIN_KEYS, Bodies, Client, call_of, read_key
@@ -51,7 +52,7 @@ class Appender(Client):
         self._sized = bodies
 
     async def _put(self, kind: str, node: SimulatedNode, key: str) -> None:
-        if kind != "append" or self._world.is_upgrading:
+        if kind != "append" or (self._world.is_upgrading and self._world.old_level < members.APPENDS):
             await super()._put("put" if kind == "append" else kind, node, key)
             return
         key = self._key(APPENDED_KEYS)

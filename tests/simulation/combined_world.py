@@ -82,6 +82,8 @@ class Combined(World):
         self._followed_index = 0
         self._workers = Workers(Random(self.dice.random()), self.laws.note)
         self.is_upgrading = self._has("upgrade")
+        if self.is_upgrading:
+            self.old_level = self._own_dice.choice(upgrades.OLD_LEVELS)
         self._install(patches)
 
     def _install(self, patches: Patches) -> None:
@@ -134,7 +136,7 @@ class Combined(World):
     def _make(self, zone: str = "") -> SimulatedNode:
         node = super()._make(zone)
         if self._has("upgrade") and self.storm is None:
-            node.level = upgrades.OLD_LEVEL
+            node.level = self.old_level
         if self._has("workers"):
             self._workers.equip(node)
         return node

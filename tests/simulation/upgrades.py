@@ -1,4 +1,4 @@
-"""A rolling upgrade: the nodes report the level of the last release, and are restarted one by one with the present one.
+"""A rolling upgrade: the nodes report the level of a release, and are restarted one by one with the present one.
 
 Both run today's code. So this tests what today's code does while members are behind, and the change when the last one
 is upgraded. Invariant: no entry of the log needs a higher level than the software of some node has.
@@ -23,7 +23,7 @@ from tests.simulation.threads import HERE
 if TYPE_CHECKING:
     from tests.simulation.world import World
 
-OLD_LEVEL = LEVEL - 1
+OLD_LEVELS = range(3, LEVEL)  # from release 0.12 on, which has the features of these worlds
 
 
 def install_levels(patches: Patches) -> None:
@@ -44,7 +44,7 @@ def install_levels(patches: Patches) -> None:
 
 def check_level(world: "World", index: int, proposal: Proposal) -> None:
     old = [node.id[:4] for node in world.nodes if node.level < LEVEL]
-    if old and levels.level_of(proposal.command) > OLD_LEVEL:
+    if old and levels.level_of(proposal.command) > world.old_level:
         world.laws.note(f"entry {index} is a {type(proposal.command).__name__}, which {old} cannot read")
 
 

@@ -62,7 +62,8 @@ Say = Callable[[str], None]
 class World:
     claim_kinds = KINDS
     _make_laws = Laws
-    is_upgrading = False  # some member still has the level of the last release
+    is_upgrading = False  # some member still has `old_level`
+    old_level = 0  # of the release from which the nodes are upgraded
 
     def __init__(self, dice: Random, seconds: float, say: Say, profile: Profile, *, is_hunting: bool = False) -> None:
         """`is_hunting`: the first broken promise ends the run, which then says nothing about the others."""
