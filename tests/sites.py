@@ -1,6 +1,6 @@
 """Stores in memory that replicate to each other, in virtual time. Each has the bucket `photos`."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 from urllib.parse import urlsplit
@@ -11,12 +11,17 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.transfer import replication as admin
+from mys3d.admin.transfer import targets
+from mys3d.duties.duty import run_duties
+from mys3d.duties.monitoring.registry_warnings import FINDERS, of_paused_targets
 from mys3d.duties.replication.probing import PROBE_NAME
 from mys3d.duties.replication.scheduler import Replicator
 from mys3d.errors import Unavailable
 from mys3d.messages.wire import to_plain
+from mys3d.model.problems import Kind
 from mys3d.ports import HttpAnswer, HttpRequest, Streamed
 from mys3d.registry import buckets, invariants, listing
+from mys3d.registry.commands import BeginHistory
 from mys3d.remote.client import load_protocol
 from mys3d.s3.message import Request
 from mys3d.s3.replicas import REPLICA_HEADER
@@ -42,6 +47,7 @@ class Site:
     afterwards: Callable[[HttpRequest], object] = lambda request: None  # the sender does not have the answer yet
     alters: Callable[[HttpRequest, HttpAnswer], HttpAnswer] = lambda request, answer: answer
     received: list[HttpRequest] = field(default_factory=list)
+    replicator: Replicator | None = None
     _leader: trio.CancelScope = field(default_factory=trio.CancelScope)
 
     @property
@@ -62,7 +68,8 @@ class Site:
 
         async def lead() -> None:
             with scope:
-                await Replicator(self.ports, self.client.services.vault).duty.run()
+                self.replicator = Replicator(self.ports, self.client.services.vault)
+                await run_duties([self.replicator.duty, self.replicator.presence.duty])
 
         self.nursery.start_soon(lead)
 
@@ -103,10 +110,26 @@ class Site:
     async def reasons(self) -> dict[str, str]:
         return {each["key"]: each["reason"] for each in (await self.progress())["failures"]}
 
-    async def retry(self) -> Any:
-        return to_plain(
-            await admin.retry(self.ports, self.client.services.vault, calls.RetryReplication("photos", "b"))
-        )
+    async def retry(self, **given: Any) -> Any:
+        request = calls.RetryReplication("photos", "b", **given)
+        return to_plain(await admin.retry(self.ports, self.client.services.vault, request))
+
+    async def begin_history(self, *waiting: Callable[[], Awaitable[object]]) -> None:
+        """Become a cluster that was restored from a backup in which these changes had not been sent yet."""
+        self.stop_leader()
+        for change in waiting:
+            await change()
+        await self.ports.registry.propose(BeginHistory(self.ports.entropy.token(4)))
+        self.change_leader()
+
+    async def resume(self) -> Any:
+        return await targets.resume(self.ports, calls.ResumeTargets())
+
+    def problems(self) -> list[str]:
+        """The templates of those that concern replication."""
+        view = self.ports.registry.view()
+        of_bucket = FINDERS[Kind.REPLICATION_FAILS](view, self.bucket.id, self.ports.clock.now())
+        return [each.template for each in (*of_paused_targets(view), *of_bucket)]
 
     def writes(self, word: str = "") -> list[HttpRequest]:
         """The requests that could change something, apart from those of probes."""
@@ -139,6 +162,10 @@ class Sites:
         await site("PUT", "", b"", headers)
         site.change_leader()
         return site
+
+    def put_back(self, site: Site) -> None:
+        """This store answers at its address again."""
+        self._sites[site.name] = site
 
     async def pair(self, *, is_foreign: bool = False, is_mutual: bool = False, **given: Any) -> tuple[Site, Site]:
         a, b = await self.open("a", LOCKING), await self.open("b", LOCKING, is_foreign=is_foreign)

@@ -33,10 +33,6 @@ def secret_of(vault: Vault, schedule: Schedule) -> str:
 
 
 def take_over(vault: Vault, openers: Sequence[bytes], entropy: Entropy, schedule: Schedule) -> Schedule:
-    """The schedule of another cluster, for this one. It is paused, because that cluster may still use the destination.
-
-    A secret that none of `openers` opens stays as it is.
-    """
+    """The schedule of another cluster, for this one. A secret that none of `openers` opens stays as it is."""
     sealed = vault.take_over(sealed_as(schedule.name), schedule.sealed_secret, openers, entropy.token(NONCE_BYTES))
-    is_restored = schedule.is_restored or not schedule.is_paused
-    return replace(schedule, sealed_secret=sealed or schedule.sealed_secret, is_paused=True, is_restored=is_restored)
+    return replace(schedule, sealed_secret=sealed or schedule.sealed_secret)

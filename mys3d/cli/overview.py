@@ -10,7 +10,7 @@ from typing import Final
 GROUPS: Final = {
     "First steps": {
         "start": "Run a node. One node is already a cluster",
-        "console, env": "Sign in to the web console; set up an S3 client",
+        "console, env, profile": "Open the console; set up S3 clients or remote use",
         "status": "Show health, space, problems and what may fail",
         "dev": "Try a cluster of three nodes on this machine",
         "server, service": "Run a node as `minio server` does; start it at boot",
@@ -37,9 +37,9 @@ GROUPS: Final = {
         "health, alerts": "Probe a node; send problems to a webhook",
         "doctor, scrub, xray, lost": "Find and repair damage",
         "backup, restore, export": "Back up; turn a backup into a cluster or files",
+        "resume": "Let a restored cluster send to the outside again",
     },
     "Settings and tools": {
-        "profile": "Use these commands from another machine",
         "config, settings, rotate": "Check or change settings; renew the cluster's keys",
         "admin, bench, kubernetes": "Call the admin API; measure; serve the Helm chart",
         "completion, version, help": "Set up tab completion; show the version or help",

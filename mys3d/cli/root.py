@@ -85,6 +85,11 @@ COMMANDS: Final = {
     "bench": ("mys3d.cli.bench.commands", "bench", "Measure this cluster, and other S3 stores beside it."),
     "backup": ("mys3d.cli.backup.commands", "backup", "Copy the whole cluster elsewhere while it serves."),
     "restore": ("mys3d.cli.backup.restore", "restore", "Make a new cluster from a backup."),
+    "resume": (
+        "mys3d.cli.backup.resume",
+        "resume",
+        "Resume replication, events and backups after a restore.",
+    ),
     "export": (
         "mys3d.cli.backup.export",
         "export",

@@ -28,6 +28,7 @@ alert_leaderless_seconds: Final = 15.0  # A node that has known no leader for th
 alert_critical_seconds: Final = 30.0  # A critical problem is sent when it has lasted this long; an election is shorter.
 # Any other problem is sent when it has lasted this long. The restart of a node is shorter.
 alert_other_seconds: Final = 60.0
+alert_reminder_seconds: Final = 86_400.0  # That the targets of a restored cluster are paused is sent again this often.
 alert_resolved_seconds: Final = 60.0  # The end of a problem is sent when it has been gone for this long.
 # That delay doubles each time a problem returns within this time, and grows to at most this.
 alert_flapping_seconds: Final = 3600.0

@@ -210,6 +210,10 @@ replication_probe_attempts_max: Final = 4  # Attempts of one probe of a target, 
 # The retention of probe objects, in place of the default retention of their bucket.
 replication_probe_retention_seconds: Final = 3
 replication_probe_stale_seconds: Final = 3600  # Older probe objects are left from an interrupted probe.
+replication_presence_seconds: Final = 30.0  # The interval at which an idle target is asked for one of its copies.
+replication_samples_max: Final = 8  # Copies that are looked for before a target counts as replaced or emptied.
+# Restores, recoveries and copies that a cluster remembers. A resync gives the versions of earlier ones other origins.
+histories_max: Final = 64
 replication_call_seconds: Final = 300.0  # The command line waits this long for a probe, or a page of a comparison.
 replication_verify_versions_max: Final = 200  # Versions that one verification call compares.
 replication_verify_bytes_max: Final = 32 * MIB  # How much one verification call reads from the target.

@@ -147,7 +147,13 @@ def _is_recent(before: Alert, now: int) -> bool:
 
 
 def _is_news(alert: Alert, before: Alert) -> bool:
-    """It is back, or more urgent, or has been in another state for a while: a certificate has now expired."""
+    """It is back, or more urgent, or has been in another state for a while: a certificate has now expired.
+
+    A pause that no one ends looks like a cluster that works, so it is repeated.
+    """
+    is_due = alert.changed_at - before.changed_at >= 1000 * limits.alert_reminder_seconds
+    if is_due and alert.problem.kind == Kind.TARGETS_PAUSED:
+        return True
     is_other = alert.problem.template != before.problem.template and not _is_recent(before, alert.changed_at)
     return before.is_resolved or urgency(alert) > urgency(before) or is_other
 

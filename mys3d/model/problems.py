@@ -73,6 +73,7 @@ class Kind(enum.StrEnum):
     UPGRADE_INCOMPLETE = "upgrade-incomplete"
     NAME_SHARED = "name-shared"
     REPLICATION_FAILS = "replication-fails"
+    TARGETS_PAUSED = "targets-paused"
     EVENTS_FAIL = "events-fail"
     EVENTS_BACKLOG = "events-backlog"
     EVENTS_DROPPED = "events-dropped"

@@ -195,7 +195,7 @@ class Node:
         bare = replace(bare, shards=blobs.shards, order=blobs.order, downloads=Downloads(buffers=self.buffers))
         blobs.is_quiet = self.network.is_quiet = Quiet(bare)
         bare = replace(bare, is_quiet=blobs.is_quiet)
-        self.marking = Marking(bare, metadata.stamper, marks, self.network.announce)
+        self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors, self.audit)
@@ -224,7 +224,8 @@ class Node:
         self.listeners.follow(ports.registry)
         self._make_collectors()
         self.membership = Membership(self.ports, self.missing)
-        self.duties = self._background()
+        self.replicator = Replicator(self.ports, self.keys.vault)
+        self.duties, self.outward_duties = self._background(), self._outward()
         service = Service(ports, self.missing, self.scrub, self.reclaimer.answering(self._tell))
         inbound.attach(service, self.consensus, self.network.address_of)
 
@@ -289,8 +290,7 @@ class Node:
 
     def _may_back_up(self) -> bool:
         """A copy pauses the schedules of its original first."""
-        is_copy = self.metadata.stamper.history.lineage.is_new_fork
-        return self.has_cleaned_up and not self.stop.is_set() and not is_copy
+        return self.has_cleaned_up and not self.stop.is_set() and self.marking.history_is_known.is_set()
 
     def _served(self) -> list[Served]:
         return [each.served(port) for port, each in self.certificates.items() if each is not None]
@@ -300,6 +300,12 @@ class Node:
         if question.startswith(QUESTION):
             return await self.alerts.answer(question)
         return await own_part(self.ports, self.history, self.recent, question)
+
+    def _outward(self) -> list[Duty]:
+        """The work that sends requests to targets."""
+        presence = self.replicator.presence
+        events = Events(self.ports, self.keys.vault)
+        return [self.replicator.duty, presence.duty, lifecycle(self.ports, presence.removable), events.duty]
 
     def _background(self) -> list[Duty]:
         """The work that goes on beside requests."""
@@ -321,8 +327,6 @@ class Node:
             CatchUp(self.ports, self.missing).duty,
             counting(self.ports),
             reaping(self.ports),
-            Replicator(self.ports, self.keys.vault).duty,
-            lifecycle(self.ports),
             emptying_trash(self.ports),
             restoring(self.ports, self.keys.vault),
             sweeping(self.ports),
@@ -333,7 +337,6 @@ class Node:
             inventories(self.ports, self.own_budget, self.keys.vault),
             Comparison(self.ports).duty,
             Epochs(self.ports).duty,
-            Events(self.ports, self.keys.vault).duty,
             self.collector.duty,
             *self.reclaimer.duties,
             rotation(self.ports, self.keys, self.identity.certificate, self._new_authority),
@@ -371,6 +374,7 @@ class Node:
             drivers.start_soon(self.audit.run)
             drivers.start_soon(self.ports.downloads.run)
             drivers.start_soon(run_duties, self.duties)
+            drivers.start_soon(self.marking.run_outward, self.outward_duties)
             drivers.start_soon(self.history.run)
             drivers.start_soon(charts.run, partial(is_closed, self.ports))
             async with trio.open_nursery() as front:

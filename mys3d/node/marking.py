@@ -4,26 +4,26 @@ Invariant: a mark is announced only once it is durable here, and once this run h
 that the cluster refuses therefore never makes a peer forget the original. An idle node writes nothing.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 import structlog
 import trio
-from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.config import NodeConfig
-from mys3d.errors import Reason, Rejected, Unproven
+from mys3d.duties.duty import Duty, run_duties
+from mys3d.errors import Unproven
 from mys3d.messages import Message
 from mys3d.node.bootstrap import until_settled
-from mys3d.node.mirrors.stamping import Stamper
+from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.ownership.objections import number_for
 from mys3d.peers.marks import Marks, Refutation
 from mys3d.ports import Ports
-from mys3d.registry import queries
-from mys3d.registry.schedules import PutSchedule, schedules
+from mys3d.registry import histories, members, queries
+from mys3d.registry.commands import BeginHistory
 
 log = structlog.get_logger("mys3d.node")
 
@@ -31,9 +31,16 @@ log = structlog.get_logger("mys3d.node")
 class Marking:
     """`announce` sends the current mark to the connected members that lack it."""
 
-    def __init__(self, ports: Ports, stamper: Stamper, marks: Marks, announce: Callable[[], Awaitable[None]]) -> None:
+    def __init__(self, ports: Ports, metadata: Metadata, marks: Marks, announce: Callable[[], Awaitable[None]]) -> None:
+        is_copy = marks.lineage.is_new_fork
+        self._may_have_branched: Final = metadata.is_old_state or metadata.is_forced or is_copy
+        # Members refuse one that was rolled back alone, unless it is forced. So if they take it, they are as old.
+        self._is_old_with_peers: Final = metadata.is_old_state and not (metadata.is_forced or is_copy)
+        self.history_is_known: Final = trio.Event()  # until then, nothing may be sent to the outside
+        if not self._may_have_branched:
+            self.history_is_known.set()
         self._ports: Final = ports
-        self._stamper: Final = stamper
+        self._stamper: Final = metadata.stamper
         self._marks: Final = marks
         self._announce: Final = announce
         self._stepping: Final = trio.Lock()
@@ -58,11 +65,18 @@ class Marking:
     async def begin(self) -> None:
         """This node has caught up with its cluster."""
         is_alone = len(queries.members(self._ports.registry.view())) == 1  # a copy may also have rejoined its cluster
-        if self._marks.lineage.is_new_fork and is_alone:
-            await until_settled(self._pause_backups)
+        is_known_to_all = members.lowest_level(self._ports.registry.view()) >= histories.LEVEL
+        if is_known_to_all and (self._is_old_with_peers or (self._may_have_branched and is_alone)):
+            await until_settled(self._begin_history)
+        self.history_is_known.set()
         self._is_ready = True
         await self._step()
         await self._announce()
+
+    async def run_outward(self, duties: Iterable[Duty]) -> None:
+        """Run duties that reach the outside, until cancelled. A copy pauses the targets of its original first."""
+        await self.history_is_known.wait()
+        await run_duties(duties)
 
     async def finish(self) -> None:
         """The last request has been answered, so every copy that was made during this run is out of date."""
@@ -75,18 +89,11 @@ class Marking:
         """Raises Unproven as soon as a peer proves that this node is a copy."""
         raise self._explain(config, await self._marks.refuted())
 
-    async def _pause_backups(self) -> None:
-        """An old copy would back up its old state at once, and remove the original's backups to make room."""
-        registry = self._ports.registry
-        while schedule := next((each for each in schedules(registry.view()) if not each.is_paused), None):
-            paused = replace(schedule, is_paused=True, is_restored=True)  # so that status warns of it
-            try:
-                await registry.propose(PutSchedule(paused, queries.key_generation(registry.view())))
-            except Rejected as refusal:
-                if refusal.reason is not Reason.KEYS_ROTATED:
-                    raise
-            else:
-                log.warning("a backup schedule of the original is paused in this copy", schedule=schedule.name)
+    async def _begin_history(self) -> None:
+        """An old state would at once replace newer replicas, repeat events, and remove backups to make room."""
+        await self._ports.registry.propose(BeginHistory(self._ports.entropy.token(histories.SALT_BYTES)))
+        if any(paused := histories.paused(self._ports.registry.view())):
+            log.warning("history.paused", **paused._asdict())
 
     async def _step(self, *, is_stopped: bool = False) -> None:
         async with self._stepping:

@@ -18,7 +18,7 @@ from mys3d.objects.codec import Codec
 from mys3d.objects.encrypted import AlreadyEncrypted
 from mys3d.operations.call import Call
 from mys3d.policy.decide import Resource
-from mys3d.registry import replicas, replication
+from mys3d.registry import replica_status, replicas
 from mys3d.registry.encryption import default_of
 from mys3d.s3.checksums import ALGORITHMS
 from mys3d.s3.replicas import Envelope, Sealed, read
@@ -27,7 +27,7 @@ _ETAG: Final = re.compile(r"[0-9a-f]{32}(-[0-9]{1,5})?")
 
 
 def status_headers(call: Call, bucket: Bucket, key: ObjectKey, version: Version) -> list[tuple[bytes, bytes]]:
-    status = replication.status(call.services.ports.registry.view(), bucket, key, version)
+    status = replica_status.status(call.services.ports.registry.view(), bucket, key, version)
     return [] if status is None else [(b"x-amz-replication-status", status.encode())]
 
 

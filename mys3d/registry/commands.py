@@ -46,6 +46,7 @@ from mys3d.registry.encryption import RewrapVersion
 from mys3d.registry.encryption_keys import AddEncryptionKey, ResealedKey, ResealEncryptionKeys
 from mys3d.registry.entries import CancelOperation
 from mys3d.registry.forms import SetForm
+from mys3d.registry.histories import BeginHistory, ResumeTargets
 from mys3d.registry.import_marks import DeleteImportMarks
 from mys3d.registry.import_steps import ApplyImportSteps
 from mys3d.registry.imported import DeleteImported, ImportMarker, NoteNotImported, UpdateImported
@@ -163,6 +164,8 @@ Command = (
     | NoteBackup
     | PutTarget
     | RemoveTarget
+    | BeginHistory
+    | ResumeTargets
     | ResealTarget
     | NoteTrouble
     | DropRefused
@@ -300,6 +303,7 @@ __all__ = [
     "Appending",
     "ApplyImportSteps",
     "ApplyPendingSchedule",
+    "BeginHistory",
     "BeginImport",
     "BeginLayout",
     "BeginRestore",
@@ -398,6 +402,7 @@ __all__ = [
     "ResendCopies",
     "RestoreKey",
     "ResumeRestore",
+    "ResumeTargets",
     "RewrapVersion",
     "RotateKeys",
     "RunLifecycle",

@@ -51,7 +51,7 @@ from mys3d.registry.transaction import Reader
 _SINGLES: Final = (
     keys.APPLIED, keys.CLUSTER, keys.GC_EPOCH, keys.GC_HOLD, keys.HOMES, keys.KEYRING, keys.LAYOUT, keys.NOW,
     keys.VOTERS, keys.CARRIED_QUEUE, keys.SINGLE_MACHINE, keys.OPEN_LIST, keys.CODING_TABLES, keys.CODING_STATE,
-    keys.CODED_TOTALS, keys.TIMELINE,
+    keys.CODED_TOTALS, keys.TIMELINE, keys.HISTORY,
 )  # fmt: skip
 _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.BODIES: 9,

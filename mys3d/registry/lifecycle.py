@@ -19,7 +19,7 @@ from mys3d.model.changes import What
 from mys3d.model.lifecycle import Action, Lifecycle, Rule, Standing, precedence
 from mys3d.model.names import NULL_VERSION, BucketId, Instant, ObjectKey, UploadId, VersionId
 from mys3d.model.objects import Version
-from mys3d.registry import bodies, buckets, cluster, faults, imports, keys, replication, snapshots, uploads, versions
+from mys3d.registry import bodies, buckets, cluster, faults, imports, keys, replica_status, snapshots, uploads, versions
 from mys3d.registry.documents import Document
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -138,7 +138,7 @@ class Judge:
         if not rule.matches(key, version):
             return None
         due = self._lifecycle.due(rule, version, standing, self._now, self._day_ms)
-        if not due or replication.is_pending(self._reader, self.bucket.id, key, version):
+        if not due or replica_status.is_pending(self._reader, self.bucket.id, key, version):
             return None
         # A locked version that is current only gets a marker on top: its bucket always keeps versions.
         if standing.newer_count and version.lock is not None and version.lock.forbids(self._now):

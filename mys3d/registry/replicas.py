@@ -20,7 +20,7 @@ from mys3d.model.locks import Lock, Mode
 from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Edits, History, Origin, Replica, Version, marker
 from mys3d.model.replication import origin_of, site_of
-from mys3d.registry import bodies, buckets, faults, keys, replication, versions
+from mys3d.registry import bodies, buckets, faults, histories, keys, replication, versions
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -50,13 +50,13 @@ def _with_edits(version: Version, edits: Edits) -> Version:
 def find(reader: Reader, bucket: Bucket, key: ObjectKey, origin: Origin, hint: VersionId | None) -> Version | None:
     """The version with this origin. `hint`: the id that it got here, if the sender knows it."""
     site = site_of(bucket)
-    named = origin.version if origin.site == site else hint
+    named = histories.version_named(reader, origin) if origin.site == site else hint
     if named is not None:
         found = versions.made_at(reader, bucket.id, key, named)
-        if found is not None and origin_of(site, found) == origin:
+        if found is not None and histories.has_origin(reader, site, found, origin):
             return found
     newest = islice(newest_first(reader, bucket.id, key), limits.scan_rows_max)
-    return next((each for each in newest if origin_of(site, each) == origin), None)
+    return next((each for each in newest if histories.has_origin(reader, site, each, origin)), None)
 
 
 def newest_first(reader: Reader, bucket: BucketId, key: ObjectKey) -> Iterator[Version]:

@@ -18,13 +18,13 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.buckets import Bucket, Versioning
+from mys3d.model.buckets import Versioning
 from mys3d.model.capabilities import Capabilities
 from mys3d.model.changes import Noted, Stream, What
 from mys3d.model.names import NULL_VERSION, BucketId, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Edits, Origin, Version
-from mys3d.model.replication import Replication, Status, origin_of, site_of
-from mys3d.registry import bodies, buckets, faults, keys, lost_copies, members, outbox, targets, versions
+from mys3d.model.replication import Replication, site_of
+from mys3d.registry import bodies, buckets, faults, histories, keys, lost_copies, members, outbox, targets, versions
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.documents import Document
 from mys3d.registry.outcomes import Applied, Moment, Outcome
@@ -111,6 +111,7 @@ class Job(msgspec.Struct, frozen=True, array_like=True):
     size: int  # bytes to send
     failure: str = ""
     backoff: Backoff | None = None  # None: it runs with each pass over its queue
+    replaces: str = ""  # after a restore: the ETag of a deleted version, which the target may still show
 
 
 _plan: Final = decoder(Plan).decode
@@ -159,6 +160,14 @@ def neighbours(
         yield VersionId(int.from_bytes(row_key[-8:], "big")), _copy(row)
 
 
+def outermost_copies(reader: Reader, link: int, *, last: bool) -> Iterator[tuple[ObjectKey, VersionId]]:
+    """The versions that have the first or the last copy rows of a link, in the order of their keys."""
+    start, stop = keys.stretch(_rows_key(link, _COPIES))
+    for row_key, _ in islice(reader.scan(start, stop, reverse=last), limits.replication_step_max):
+        name = keys.number(0) + row_key[len(start) : -8]
+        yield ObjectKey(keys.key_of(name)), VersionId(int.from_bytes(row_key[-8:], "big"))
+
+
 def job_of(reader: Reader, link: int, copy: Copy) -> Job | None:
     row = reader.get(_job_key(link, copy.has_failed, copy.sequence))
     return None if row is None else _job(row)
@@ -194,39 +203,7 @@ def needs_planning(reader: Reader, found: Plan, changes_min: int = 1) -> bool:
     return has_ended or (backlog is not None and backlog.count >= changes_min)
 
 
-def status(reader: Reader, bucket: Bucket, key: ObjectKey, version: Version) -> Status | None:
-    """Over all targets. None: no rule covers the version."""
-    if version.is_replica:
-        return Status.REPLICA
-    if REPLICATION.kind not in bucket.heeded:
-        return None
-    found = list(_copies_of(reader, bucket.id, key, version))
-    if any(each is not None and (each.has_failed or each.remote.state is State.SKIPPED) for each in found):
-        return Status.FAILED
-    if any(each is None or _is_behind(each, version) for each in found):
-        return Status.PENDING
-    return Status.COMPLETED if found else None
-
-
-def is_pending(reader: Reader, bucket: BucketId, key: ObjectKey, version: Version) -> bool:
-    """True while a version or marker, or a change of it, has yet to reach some target. Lifecycle rules leave it."""
-    if version.is_replica:
-        return False
-    return any(each is None or _is_behind(each, version) for each in _copies_of(reader, bucket, key, version))
-
-
-def _copies_of(reader: Reader, bucket: BucketId, key: ObjectKey, version: Version) -> Iterator[Copy | None]:
-    """One for each link that covers a version. None: it is not planned yet."""
-    found = plan(reader, bucket)
-    if found is None or (rules := REPLICATION.of(reader, bucket)) is None:
-        return
-    for link in found.links:
-        copy = copy_of(reader, link.id, key, version.id) if link.target else None
-        if copy is not None or rules.rule_for(link.target, key, version, link.since) is not None:
-            yield copy
-
-
-def _is_behind(copy: Copy, version: Version) -> bool:
+def is_behind(copy: Copy, version: Version) -> bool:
     state = copy.remote.state
     return state is State.ABSENT or (state in (State.PRESENT, State.REPLICA) and copy.remote.edits != version.edits)
 
@@ -362,7 +339,9 @@ class _Planner:
             tx.delete(place)
             return
         if not copy.sequence:  # a job that is running keeps its number, and reports the id of what it made
-            copy = _enqueue(tx, link, copy, Job(FORMAT, 0, noted.key, noted.version, noted.change.at, 0))
+            etag = noted.change.etag if histories.current(tx) else ""
+            job = Job(FORMAT, 0, noted.key, noted.version, noted.change.at, 0, replaces=etag)
+            copy = _enqueue(tx, link, copy, job)
         tx.put(place, encode(replace(copy, is_deleted=True)))
 
     def _needs_job(self, link: Link, noted: Noted, copy: Copy) -> bool:
@@ -395,10 +374,10 @@ class _Planner:
             if self._rules.rule_for(link.target, key, version, link.since) is None:
                 return
             state = State.REPLICA if version.is_replica else State.ABSENT
-            copy = Copy(FORMAT, origin_of(self._site, version), Remote(state))
+            copy = Copy(FORMAT, histories.origin_of(self._tx, self._site, version), Remote(state))
         if copy.remote.state is State.SKIPPED and versions.newest(self._tx, self._plan.bucket, key) == version:
             copy = replace(copy, remote=Remote())
-        if not copy.sequence and _is_behind(copy, version):
+        if not copy.sequence and is_behind(copy, version):
             size = version.length if copy.remote.state is State.ABSENT else 0
             copy = _enqueue(self._tx, link, copy, Job(FORMAT, 0, key, version.id, since, size))
         if copy is not before:
@@ -448,6 +427,7 @@ class CopyResult(msgspec.Struct, frozen=True, array_like=True):
     remote: Remote | None  # None: the copy is deleted, or no longer wanted
     failure: str = ""
     backoff: Backoff | None = None
+    origin: Origin | None = None  # under which it was sent, if not its own
 
 
 class RecordCopies(msgspec.Struct, frozen=True, array_like=True, tag="copied"):
@@ -490,6 +470,7 @@ def _record(tx: Transaction, at: Moment, link: Link, job: Job, result: CopyResul
         tx.delete(place)
         return
     copy = replace(copy, remote=result.remote, is_resent=copy.is_resent and result.remote.state is State.ABSENT)
+    copy = replace(copy, origin=result.origin or copy.origin)
     if result.failure:
         copy = _enqueue(tx, link, copy, replace(job, failure=result.failure, backoff=result.backoff))
     elif result.remote.upload:
@@ -515,6 +496,7 @@ class ResendCopies(msgspec.Struct, frozen=True, array_like=True, tag="resend-cop
     link: int
     key: ObjectKey
     version: VersionId
+    replaces: str = ""  # as in `Job`
 
     def fault(self) -> str:
         return faults.keys(self.bucket, self.key) or faults.number(self.link) or faults.number(self.version)
@@ -532,7 +514,7 @@ class ResendCopies(msgspec.Struct, frozen=True, array_like=True, tag="resend-cop
             version = versions.made_at(tx, self.bucket, self.key, version_id)
             if version is not None and copy.remote.state in (State.PRESENT, State.SKIPPED):
                 absent = replace(_dequeue(tx, link, copy), remote=Remote(version=copy.remote.version), is_resent=True)
-                job = Job(FORMAT, 0, self.key, version_id, at.now, version.length)
+                job = Job(FORMAT, 0, self.key, version_id, at.now, version.length, replaces=self.replaces)
                 tx.put(_copy_key(link.id, self.key, version_id), encode(_enqueue(tx, link, absent, job)))
         tx.put(_plan_key(self.bucket), encode(found))
         return Applied(at.index)

@@ -54,6 +54,15 @@ def _put_runs(tx: Transaction, name: str, record: Runs) -> None:
     tx.put(keys.backup_runs(name), encode(record))
 
 
+def pause_inherited(tx: Transaction, at: Moment) -> None:
+    """Pause the schedules that a new history has from its original, which may still use their destinations."""
+    for each in schedules(tx):
+        if not each.is_paused:
+            tx.put(keys.schedule(each.name), encode(replace(each, is_paused=True, is_restored=True, revision=at.index)))
+        if (state := runs(tx, each.name)).requested:
+            _put_runs(tx, each.name, replace(state, requested=()))
+
+
 def _times(*times: int) -> str:
     return "" if all(0 <= each < _TIME_STOP for each in times) else "a time out of range"
 

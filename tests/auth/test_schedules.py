@@ -19,7 +19,7 @@ def test_a_secret_opens_only_for_its_schedule() -> None:
         secret_of(OLD, replace(SCHEDULE, name="b"))
 
 
-def test_another_cluster_takes_a_schedule_over_paused_and_with_its_secret() -> None:
+def test_another_cluster_takes_a_schedule_over_with_its_secret() -> None:
     taken = take_over(NEW, [opener_of(b"o" * 32)], ENTROPY, SCHEDULE)
-    assert (secret_of(NEW, taken), taken.is_paused, taken.is_restored) == ("hush", True, True)
-    assert take_over(NEW, [], ENTROPY, SCHEDULE).is_paused
+    assert secret_of(NEW, taken) == "hush"
+    assert take_over(NEW, [], ENTROPY, SCHEDULE) == SCHEDULE

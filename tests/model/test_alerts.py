@@ -91,3 +91,9 @@ def test_lists_merge_alike_in_any_order_and_the_latest_word_counts() -> None:
 def test_text_becomes_one_short_line() -> None:
     assert plain("a\r\nb\x1b\u202e\ud800", 100) == "a  b   "
     assert plain("é" * 9, 10) == "ééé..."
+
+
+def test_paused_targets_are_sent_again_each_day(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "alert_reminder_seconds", 600)
+    paused = Problem(Kind.TARGETS_PAUSED, Severity.WARNING, "", "Nothing is sent.", "", "Resume.")
+    assert sorted(Sender().see(1300, paused, DOWN)) == ["+node-down", *["+targets-paused"] * 3]

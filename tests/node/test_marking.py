@@ -11,7 +11,8 @@ from mys3d import limits
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.config import BlobsFolder
 from mys3d.model.schedules import Schedule
-from mys3d.node.offline import recovering
+from mys3d.model.targets import Kind, Target
+from mys3d.node.offline import recovering, sources
 from mys3d.node.offline.cluster import StoppedNodes
 from mys3d.node.offline.joining import join_cluster
 from mys3d.node.ownership.stamps import read_history
@@ -21,6 +22,8 @@ from mys3d.peers import identity as identities
 from mys3d.peers.handshake import TurnedAway, dial
 from mys3d.peers.marks import Marks
 from mys3d.peers.trust import Trust
+from mys3d.registry import histories
+from mys3d.registry.commands import PutTarget
 from mys3d.registry.schedules import PutSchedule, schedules
 from mys3d.runtime.buffers import Buffers
 from tests.node.box import until
@@ -85,11 +88,11 @@ async def test_a_member_that_was_rolled_back_catches_up_on_the_operators_word(pa
 
 
 async def test_all_members_may_be_rolled_back_together(pair, nursery) -> None:
-    async def run_both() -> None:
+    async def run_both() -> bool:
         lives = []
 
         async def start(config) -> None:
-            lives.append(await started(nursery, config))
+            lives.append(await started(nursery, replace(config, state=config.data.with_suffix(".state"))))
 
         async with trio.open_nursery() as both:
             for life in pair:
@@ -97,14 +100,18 @@ async def test_all_members_may_be_rolled_back_together(pair, nursery) -> None:
         assert await token_of(pair[0].config)
         for life in lives:
             await life.stop()
+        with closing(sources.open_rows(config := pair[0].config)) as store:
+            return (
+                histories.current(recovering.replayed(config, identities.load(config.data), store.reader())) is not None
+            )
 
     for life in pair:
         await life.stop()
         copy_directory(life.config.data, life.config.data.with_suffix(".image"))
-    await run_both()
+    assert not await run_both()
     for life in pair:
         copy_directory(life.config.data.with_suffix(".image"), life.config.data)
-    await run_both()
+    assert await run_both(), "it begins a new history"
 
 
 async def test_a_write_is_followed_by_a_step(config_of, nursery, monkeypatch) -> None:
@@ -143,6 +150,22 @@ async def test_a_copy_pauses_the_backup_schedules_of_its_original(make_box, conf
         async with box.running() as node:
             (kept,) = schedules(node.ports.registry.view())
             assert kept.is_paused == kept.is_restored == is_paused
+
+
+async def test_a_single_node_pauses_its_targets_after_a_rollback_and_not_after_a_restart(make_box, tmp_path) -> None:
+    box = make_box(1)
+    box.config = replace(box.config, state=tmp_path / "state")
+    async with box.running() as node:
+        hook = Target(1, "hook", Kind.WEBHOOK, "http://127.0.0.1:1", (), "", (), b"", 0)
+        await node.ports.registry.propose(PutTarget(hook, node.keys.vault.generation))
+    copy_directory(box.config.data, tmp_path / "image")
+    async with box.running() as node:
+        assert histories.current(node.ports.registry.view()) is None
+    copy_directory(tmp_path / "image", box.config.data)
+    for _ in range(2):
+        async with box.running() as node:
+            view = node.ports.registry.view()
+            assert (histories.paused(view).events, len(histories.current(view).branches)) == (["hook"], 1)
 
 
 async def test_a_rejoin_from_a_copy_pauses_no_backup(make_box, config_of, nursery) -> None:

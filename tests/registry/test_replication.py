@@ -9,7 +9,7 @@ from mys3d.admin.transfer.replication import resync
 from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.model.replication import Replication
 from mys3d.objects.undelete import undo_of
-from mys3d.registry import keys, replication, trash
+from mys3d.registry import keys, replica_status, replication, trash
 from mys3d.registry.commands import RecordCopies, SetTrash, UndoBucket
 from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Overlay
@@ -39,7 +39,7 @@ async def test_a_version_is_pending_from_its_commit_until_it_is_copied(sites, au
     await a.put("other")
     for b.is_down, expected in ((True, True), (False, True), (False, False)):
         view = a.ports.registry.view()
-        assert [replication.is_pending(view, a.bucket.id, each.key, each.version) for each in a.entries()] == [
+        assert [replica_status.is_pending(view, a.bucket.id, each.key, each.version) for each in a.entries()] == [
             expected,
             False,
         ]

@@ -53,10 +53,12 @@ class LinkProgress(ProbedLink, frozen=True):
     skipped_count: int
     trouble: Message  # why nothing can be sent; empty: the target works
     failures: list[FailedCopy]
+    awaits_resume: bool = False  # the cluster was restored, recovered or copied, and sends nothing yet
+    has_lost_copies: bool = False  # the target was replaced or emptied
 
     @property
     def is_failing(self) -> bool:
-        return self.failed_count > 0 or not self.trouble.is_empty
+        return self.failed_count > 0 or self.has_lost_copies or not self.trouble.is_empty
 
 
 class ReplicaDifference(msgspec.Struct, frozen=True):
@@ -122,6 +124,12 @@ class RetryReplication(Request[ProbedLink], frozen=True):
 
     bucket: Bucket
     name: TargetName
+    overwrite: Annotated[
+        bool, Meta(description="From now on, replace replicas that may be newer than this restored cluster.")
+    ] = False
+    accept_missing: Annotated[
+        bool, Meta(description="From now on, go on if the target has none of its copies: it removes them by itself.")
+    ] = False
 
 
 @call("replication-verify", Right.CHANGE)

@@ -49,6 +49,13 @@ class TargetInfo(NamedTarget, frozen=True):
     arns: list[str]  # for notification configurations
     waiting: EventBacklog | None  # None: no events wait
     dropped: DroppedEvents | None = None  # None: none since the last acknowledgement, or a node of 0.2 responds
+    awaits_resume: bool = False  # the cluster was restored, recovered or copied, and sends it nothing yet
+
+
+class ResumedTargets(msgspec.Struct, frozen=True):
+    replication: list[str]
+    events: list[str]
+    paused_schedules: list[str]  # the backup schedules among the names, which backup-schedule-resume resumes
 
 
 class SavedTarget(TargetInfo, frozen=True):
@@ -103,6 +110,15 @@ class AcknowledgeDropped(Request[AcknowledgedEvents], frozen=True):
     """Clear the report of the events that were dropped for a target, and return it."""
 
     name: TargetName
+
+
+@call("target-resume", Right.CHANGE)
+class ResumeTargets(Request[ResumedTargets], frozen=True):
+    """Resume the replication and the events of a cluster that was restored, recovered or copied."""
+
+    names: Annotated[
+        tuple[str, ...], Meta(max_length=limits.targets_max, description="The names of targets. Default: all.")
+    ] = ()
 
 
 @call("target-remove", Right.CHANGE)

@@ -13,7 +13,13 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin.transfer.backup_status import backup_warnings
 from mys3d.duties.buckets.restores import restore_warnings
-from mys3d.duties.monitoring.registry_warnings import FINDERS, of_backlogs, of_dropped_events, of_events
+from mys3d.duties.monitoring.registry_warnings import (
+    FINDERS,
+    of_backlogs,
+    of_dropped_events,
+    of_events,
+    of_paused_targets,
+)
 from mys3d.duties.monitoring.snapshot_warnings import of_mass_changes, of_pending_schedules
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import Ports
@@ -32,7 +38,7 @@ MORE: Final = Template(
 def cluster_warnings(ports: Ports) -> list[Problem]:
     """At most `limits.warnings_of_kind_max` of each kind, and one that says that there are more."""
     view, now = ports.registry.view(), ports.clock.now()
-    found = _first(Kind.EVENTS_FAIL, of_events(view))
+    found = [*of_paused_targets(view), *_first(Kind.EVENTS_FAIL, of_events(view))]
     found += _first(Kind.EVENTS_BACKLOG, of_backlogs(view)) + _first(Kind.EVENTS_DROPPED, of_dropped_events(view))
     found += _first(Kind.RESTORE_BLOCKED, restore_warnings(view))
     found += _first(Kind.MASS_CHANGE, of_mass_changes(view))

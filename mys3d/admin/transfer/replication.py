@@ -40,7 +40,7 @@ from mys3d.model.names import BucketId, Instant
 from mys3d.model.replication import Replication, ReplicationRule, site_of
 from mys3d.model.targets import ALLOW_WITHOUT, Kind, Target
 from mys3d.ports import Ports
-from mys3d.registry import buckets, replication, targets, versions
+from mys3d.registry import buckets, histories, members, replica_status, replication, targets, versions
 from mys3d.registry.commands import PutTarget, SetReplication, SetVersioning
 from mys3d.registry.replication import CAPABILITIES, REPLICATION, Job, Plan
 from mys3d.registry.transaction import Reader
@@ -258,9 +258,23 @@ async def retry(ports: Ports, vault: Vault, request: calls.RetryReplication) -> 
     """New results of a probe make all failed jobs due. Raises Rejected, Unavailable, OutcomeUnknown."""
     route = await route_to(ports, vault, request.bucket, request.name)
     capabilities = await probing.probe(ports, route.bucket, route.remote, route.rules)
+    await _store_consent(route, request)
     await probing.store(ports, route.bucket, request.name, capabilities)
     supported = _capabilities(ports.registry.view(), route.bucket, request.name)
     return ProbedLink(bucket=request.bucket, target=request.name, capabilities=supported)
+
+
+async def _store_consent(route: Route, request: calls.RetryReplication) -> None:
+    """Raises Rejected, Unavailable, OutcomeUnknown."""
+    view = route.ports.registry.view()
+    history, before = histories.current(view), replica_status.consent_of(view, route.bucket, route.remote.target)
+    overwrites = history.branch.offset if request.overwrite and history else before.overwrites
+    consent = replace(before, overwrites=overwrites, accepts_missing=before.accepts_missing or request.accept_missing)
+    if consent == before:
+        return
+    if old := members.below(view, replica_status.LEVEL):
+        raise Rejected(Reason.INVALID_COMMAND, Message("replication.consent-needs-upgrade", nodes=old))
+    await route.ports.registry.propose(replica_status.CONSENT.put(route.bucket, consent, request.name))
 
 
 def _capabilities(reader: Reader, bucket: BucketId, name: str) -> TargetCapabilities | None:
@@ -308,6 +322,7 @@ def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant
             continue
         for link in (each for each in plan.links if each.target):
             pending_count, since = replication.lag(reader, plan, link)
+            is_paused = histories.is_paused(reader, targets.target(reader, link.target))
             failed = replication.jobs(reader, link, True, request.after, _FAILURES_MAX if request.bucket else 0)
             found.append(
                 LinkProgress(
@@ -322,9 +337,11 @@ def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant
                     copied_count=link.copied_count,
                     copied_bytes=link.copied_bytes,
                     skipped_count=link.skipped_count,
-                    trouble=recognize(link.trouble),
+                    trouble=recognize("" if is_paused else link.trouble),  # that of the former history
                     capabilities=_capabilities(reader, plan.bucket, link.target),
                     failures=[_failure(reader, plan, job) for job in failed],
+                    awaits_resume=is_paused,
+                    has_lost_copies=replica_status.loss_of(reader, plan.bucket, link) is not None,
                 )
             )
     return sorted(found, key=lambda each: (each.bucket, each.target))

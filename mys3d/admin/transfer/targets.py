@@ -14,6 +14,7 @@ from mys3d.admin.calls.targets import (
     AcknowledgedEvents,
     DroppedEvents,
     NamedTarget,
+    ResumedTargets,
     SavedTarget,
     SkippedEvents,
     TargetInfo,
@@ -32,9 +33,9 @@ from mys3d.model.changes import Dropped, Stream
 from mys3d.model.names import BucketId
 from mys3d.model.targets import INTERNAL, EventBacklog, Kind, Target, mistake
 from mys3d.ports import Ports
-from mys3d.registry import buckets, dropped_events, outbox, replication, targets
+from mys3d.registry import buckets, dropped_events, histories, outbox, replication, schedules, targets
 from mys3d.registry.codec import FORMAT
-from mys3d.registry.commands import AcknowledgeDropped, PutTarget, RemoveTarget
+from mys3d.registry.commands import AcknowledgeDropped, PutTarget, RemoveTarget, ResumeTargets
 from mys3d.registry.events import queue_of
 from mys3d.registry.transaction import Reader
 from mys3d.remote.errors import bounded
@@ -152,6 +153,21 @@ async def remove(ports: Ports, request: calls.RemoveTarget) -> NamedTarget:
     return NamedTarget(name=request.name)
 
 
+@handles(calls.ResumeTargets)
+async def resume(ports: Ports, request: calls.ResumeTargets) -> ResumedTargets:
+    """Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
+    await ports.registry.barrier()
+    view = ports.registry.view()
+    known = {each.name for each in targets.targets(view)} | {each.name for each in schedules.schedules(view)}
+    if unknown := [name for name in request.names if name not in known]:
+        raise Rejected(Reason.NO_SUCH_TARGET, unknown[0])
+    chosen = set(request.names) or known
+    resumed = ResumedTargets(*([name for name in names if name in chosen] for names in histories.paused(view)))
+    if ids := tuple(each.id for each in histories.paused_targets(view) if each.name in chosen):
+        await ports.registry.propose(ResumeTargets(ids))
+    return resumed
+
+
 async def _receiver(ports: Ports, name: str) -> Target:
     """Raises Rejected (NO_SUCH_TARGET, INVALID_COMMAND), Unavailable."""
     await ports.registry.barrier()
@@ -266,4 +282,5 @@ def _info(ports: Ports, target: Target) -> TargetInfo:
         arns=[] if target.kind is Kind.S3 else arns_of(target),
         waiting=_backlog(ports, target),
         dropped=_dropped_events(dropped_events.dropped(ports.registry.view(), queue_of(target))),
+        awaits_resume=histories.is_paused(ports.registry.view(), target),
     )

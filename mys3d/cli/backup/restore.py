@@ -23,6 +23,7 @@ from mys3d.backup.format import Secrets
 from mys3d.cli.backup.choosing import CHOOSE_ANOTHER, choose_backup, series_option
 from mys3d.cli.backup.destinations import Telling, at_option, failing_plainly, place_to_salvage, say_plan
 from mys3d.cli.backup.losses import list_file, list_option, losses_of
+from mys3d.cli.backup.resume import say_paused
 from mys3d.cli.calling import confirm
 from mys3d.cli.configuration import config_of, node_options
 from mys3d.cli.failure import Exit, Failure
@@ -101,7 +102,9 @@ def restore(
         has_losses = bool(missing_count or contents.lost_files)
         facts |= _report_losses(contents, list_path or (config.data / LOSSES_NAME if has_losses else None))
         facts["access_key"] = work.rows(openers, secret).access_key
+        paused = refounding.paused_in(config)
     echo(json.dumps(facts) if as_json else f"start it: {start_after_changes(config.data)}")
+    say_paused(paused, str(config.data))
     _advise_on_disks(config, work.settings.survive)
     if work.settings.erasure_coding is ErasureCoding.ON:
         echo(_CODED_LATER, err=True)

@@ -32,7 +32,7 @@ from mys3d.cli.tables import print_table
 from mys3d.messages.units import parse_span, span
 from mys3d.model.schedules import DEFAULT, Result, Task, is_bucket, mistake
 
-_TEST_SECONDS: Final = limits.schedule_test_seconds + 45  # the node also ends the test, and commits the schedule
+TEST_SECONDS: Final = limits.schedule_test_seconds + 45  # the node also ends the test, and commits the schedule
 _KEEP_THE_KEY: Final = "keep root's secret key outside the cluster, because a restore needs it: `mys3d key root`"
 _INTERVALS: Final = {"hourly": "1h", "daily": "1d", "weekly": "7d"}
 _EXITS: Final = {Result.SUCCEEDED: Exit.OK, Result.INCOMPLETE: Exit.DEGRADED}
@@ -284,7 +284,7 @@ def _absolute(access: AdminAccess, destination: str) -> str:
 
 
 def _call_with_test(data: str | None, request: calls.Request[ScheduleChanged]) -> ScheduleChanged:
-    return call(admin_access(data), request, _TEST_SECONDS)
+    return call(admin_access(data), request, TEST_SECONDS)
 
 
 def _listed(data: str | None) -> tuple[BackupState, ...]:

@@ -110,7 +110,7 @@ def replicate_add(
 def replicate_status(context: click.Context, after: int, data: str | None, as_json: bool, bucket: str) -> None:
     """Show how far each target is behind; with BUCKET, also each failure.
 
-    Exit code 8: a target cannot be reached, or copies have failed.
+    Exit code 8: a target cannot be reached or has lost its copies, or copies have failed or are held back.
     """
     links = call(admin_access(data), calls.ReplicationStatus(bucket, after))
     lines = [line for each in links for line in lines_of(each)] or ["nothing is replicated"]
@@ -121,9 +121,10 @@ def replicate_status(context: click.Context, after: int, data: str | None, as_js
 def lines_of(link: calls.LinkProgress) -> Iterator[str]:
     waiting = link.pending_count + link.failed_count
     behind = f"{waiting} waiting ({size(link.waiting_bytes)}), {span(link.lag_seconds)} behind"
-    words = [] if link.is_enabled else ["paused"]
+    words = [] if link.is_enabled and not link.awaits_resume else ["paused"]
+    words += ["COPIES MISSING"] if link.has_lost_copies else []
     words += ["listing existing objects"] if link.is_listing else []
-    words = [*words, behind] if waiting else words or ["up to date"]
+    words = [*words, behind] if waiting else words or ["up to date" if link.trouble.is_empty else "stopped"]
     words += [f"{link.failed_count} FAILED"] if link.failed_count else []
     words.append(f"{link.copied_count} copied ({size(link.copied_bytes)})")
     words += [f"{link.skipped_count} skipped for a later version"] if link.skipped_count else []
@@ -131,9 +132,17 @@ def lines_of(link: calls.LinkProgress) -> Iterator[str]:
     yield from _capability_lines(link, "  ")
     if not link.trouble.is_empty:
         yield f"  cannot send: {link.trouble}"
+    if link.has_lost_copies:
+        yield with_data(f"  to send everything again: {_command('resync', link)}")
+    if link.awaits_resume:
+        yield with_data(f"  if this cluster replaces its original: mys3d resume {link.target}")
     for each in link.failures:
         yield f"  {each.sequence}  {each.key!r}  {each.version}  {each.reason}"
-    if count := sum(each.is_permanent for each in link.failures):
+    failed = [each for each in link.failures if not each.reason.is_a("replication.held-back")]
+    if len(failed) < len(link.failures):
+        overwrite = f"{_command('retry', link)} --overwrite"
+        yield with_data(f"  held back: upload the replicas here that you want to keep, then: {overwrite}")
+    if count := sum(each.is_permanent for each in failed):
         yield with_data(f"  not retried: {count} of these; after correcting the cause: {_command('retry', link)}")
     if len(link.failures) < link.failed_count:
         rest = "".join(f" --after {each.sequence}" for each in link.failures[-1:])
@@ -170,12 +179,16 @@ def _capability_lines(link: calls.ProbedLink, indent: str) -> Iterator[str]:
 
 @replicate.command("retry")
 @_name_option
+@click.option("--overwrite", is_flag=True, help="From now on, replace replicas that may be newer than this cluster.")
+@click.option("--accept-missing", is_flag=True, help="From now on, go on if the target has removed all its copies.")
 @data_option
 @json_option
 @click.argument("bucket")
-def replicate_retry(name: str, data: str | None, as_json: bool, bucket: str) -> None:
+def replicate_retry(
+    name: str, overwrite: bool, accept_missing: bool, data: str | None, as_json: bool, bucket: str
+) -> None:
     """Find out again what a target supports, and retry all failed copies."""
-    request = calls.RetryReplication(bucket, name or bucket)
+    request = calls.RetryReplication(bucket, name or bucket, overwrite, accept_missing)
     probed = call(admin_access(data), request, limits.replication_call_seconds)
     done = with_data(f"failed copies are retried now; to follow them: mys3d replicate status {bucket}")
     echo(*[json_of(probed)] if as_json else [*_capability_lines(probed, ""), done])

@@ -76,6 +76,7 @@ def target_list(data: str | None, as_json: bool) -> None:
         return
     print_table([["TARGET", "KIND", "ADDRESS", "ARN", "FOR BUCKETS", "OPTIONS"], *map(_cells, targets)])
     for each in targets:
+        echo(*[with_data(f"{each.name}: paused until `mys3d resume`")] if each.awaits_resume else [])
         echo(*[] if each.waiting is None else [backlog_line(each.waiting)])
         echo(*[f"{each.name}: {_dropped_line(each.dropped)}"] if each.dropped else [])
 

@@ -15,6 +15,7 @@ from typing import Final
 import click
 import trio
 
+from mys3d.cli.backup.resume import say_paused
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, machine_state, other_node, start_after_changes
@@ -89,9 +90,11 @@ def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, ye
             _refuse_company(held, is_copy)
         _confirm(config.name, yes)
         node = recovering.recover(config, MachineClock(), MachineEntropy())
+        paused = refounding.paused_in(starting.newest(config).config)
     facts = {"node": node, "name": config.name, **({} if held is None else asdict(held))}
     start = f"{config.name} is a cluster of its own; start it: {start_after_changes(directory)}"
     echo(json.dumps(facts) if as_json else start)
+    say_paused(paused, str(directory))
     if held is None or held.others:
         when = _AFTER_A_COPY if is_copy else "then, before you give up any object"
         if held is None:  # a recovery that was interrupted may have been that of a copy

@@ -32,6 +32,7 @@ _PAGES: dict[str, tuple[str, str]] = {
     Kind.REPLICATION_FAILS: ("replication", "Open replication"),
     Kind.SHARDS_UNREADABLE: _NODES,
     Kind.SURVIVE_UNMET: _NODES,
+    Kind.TARGETS_PAUSED: _TARGETS,
     Kind.TOO_FEW_DISKS: _NODES,
     Kind.UNPROTECTED: _NODES,
 }

@@ -33,7 +33,7 @@ from mys3d.model.names import BucketId, Instant, UserId, VersionId
 from mys3d.policy.decide import Resource
 from mys3d.policy.delivery import Service
 from mys3d.ports import Ports
-from mys3d.registry import listing, queries, replication
+from mys3d.registry import listing, queries, replica_status
 from mys3d.registry.documents import Document
 from mys3d.registry.lifecycle import LIFECYCLE
 from mys3d.registry.listing import Start
@@ -277,7 +277,7 @@ class _List:
         rules = LIFECYCLE.of(reader, bucket.id)
 
         def status_of(found: listing.Entry) -> str:
-            return replication.status(reader, bucket, found.key, found.version) or ""
+            return replica_status.status(reader, bucket, found.key, found.version) or ""
 
         rows = [
             inventory.Row(bucket, each.key, each.version, each.is_latest, id_of, rules, status_of(each))

@@ -5,7 +5,7 @@ only the prefixes that rules name, and its cursor is in the registry, so a new l
 so a large one delays no other, and after each page and command the duty rests for requests.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
@@ -34,6 +34,8 @@ ROUNDS: Final = Counter("mys3d_lifecycle_rounds_total", "Lifecycle scans of a bu
 
 _LOOKS_PER_PERIOD: Final = 5  # where days are short
 
+# Leaves out the steps that rely on replicas which cannot be confirmed now. Their turn comes with the next round.
+Removable = Callable[[BucketId, Sequence[Step]], Awaitable[tuple[Step, ...]]]
 _Rules = Sequence[tuple[int, Rule]]  # each with its position
 _Last = tuple[str, int] | None  # the key and index that a page ended with; None: its prefix has no more
 
@@ -55,14 +57,14 @@ class Preview:
     is_complete: bool = True  # False: there are more rows than were read
 
 
-def lifecycle(ports: Ports) -> Duty:
+def lifecycle(ports: Ports, removable: Removable | None = None) -> Duty:
     def rest_seconds() -> float:
         return min(limits.lifecycle_tick_seconds, _period_ms(ports.registry.view()) / 1000 / _LOOKS_PER_PERIOD)
 
     return Duty(
         ports,
         "lifecycle",
-        partial(run_due, ports),
+        partial(run_due, ports, removable),
         rest_seconds,
         leader_only=True,
         changes=(ChangeSettings,),
@@ -70,7 +72,7 @@ def lifecycle(ports: Ports) -> Duty:
     )
 
 
-async def run_due(ports: Ports) -> None:
+async def run_due(ports: Ports, removable: Removable | None = None) -> None:
     """Finish all rounds that are due. Raises Rejected (a bucket was deleted), Unavailable, OutcomeUnknown."""
     has_more = True
     while has_more and ports.registry.status().is_leader:
@@ -81,7 +83,7 @@ async def run_due(ports: Ports) -> None:
             for bucket, cursor in found:
                 if await must_wait(ports, Timing.FREES_SPACE):
                     return
-                has_more |= await _turn(ports, bucket, cursor)
+                has_more |= await _turn(ports, bucket, cursor, removable)
 
 
 def preview(reader: Reader, bucket: Bucket, document: Lifecycle, now: Instant) -> Preview:
@@ -141,7 +143,7 @@ def _due(reader: Reader, after: BucketId, now: Instant) -> tuple[list[tuple[Buck
     return found, last
 
 
-async def _turn(ports: Ports, bucket: BucketId, cursor: Cursor) -> bool:
+async def _turn(ports: Ports, bucket: BucketId, cursor: Cursor, removable: Removable | None) -> bool:
     """Work on some pages of a round. True: it has more."""
     for pages_left in reversed(range(limits.lifecycle_turn_pages)):
         if not ports.registry.status().is_leader:
@@ -153,17 +155,19 @@ async def _turn(ports: Ports, bucket: BucketId, cursor: Cursor) -> bool:
         await trio.sleep(limits.usage_rest_factor * (trio.current_time() - began))
         *first, last = page.batches or [()]
         for steps in first:
-            await _propose(ports, RunLifecycle(bucket, steps, cursor))
+            await _propose(ports, RunLifecycle(bucket, steps, cursor), removable)
         cursor = page.cursor
         if last or cursor.is_finished or not pages_left:
-            await _propose(ports, RunLifecycle(bucket, last, cursor))
+            await _propose(ports, RunLifecycle(bucket, last, cursor), removable)
         if cursor.is_finished:
             ROUNDS.add(1)
             return False
     return True
 
 
-async def _propose(ports: Ports, command: RunLifecycle) -> None:
+async def _propose(ports: Ports, command: RunLifecycle, removable: Removable | None) -> None:
+    if command.steps and removable is not None:
+        command = replace(command, steps=await removable(command.bucket, command.steps))
     began, before = trio.current_time(), progress(ports.registry.view(), command.bucket).counts
     await ports.registry.propose(command)
     for done, count in progress(ports.registry.view(), command.bucket).counts.items():

@@ -30,8 +30,8 @@ from mys3d.model.events import Message
 from mys3d.model.names import BucketId
 from mys3d.model.targets import Kind, Target
 from mys3d.ports import AppliedEntry, Ports, Publisher
-from mys3d.registry import dropped_events, members, outbox, queries, targets
-from mys3d.registry.commands import DropChanges, DropRefused, NoteTrouble, PutTarget, RemoveTarget
+from mys3d.registry import dropped_events, histories, members, outbox, queries, targets
+from mys3d.registry.commands import DropChanges, DropRefused, NoteTrouble, PutTarget, RemoveTarget, ResumeTargets
 from mys3d.registry.events import queue_of
 from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
@@ -78,7 +78,7 @@ class Events:
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         has_events = False
         for entry in entries:
-            if isinstance(entry.command, (PutTarget, RemoveTarget)):
+            if isinstance(entry.command, (PutTarget, RemoveTarget, ResumeTargets)):
                 self._wake()
             for change in entry.effects.changes:
                 has_events |= change.is_event
@@ -106,7 +106,7 @@ class Events:
                     await news.wait()
 
     async def _survey(self) -> list[BucketId]:
-        """Read the targets, set the gauges, and return the queues that are not empty."""
+        """Read the targets, set the gauges, and return the queues that are neither empty nor paused."""
         self._is_needed = True
         try:
             self._targets, backlogs, dropped = await self._ports.registry.scan(_queues)
@@ -124,7 +124,8 @@ class Events:
             AGE.set(0 if found is None else max(0, self._ports.clock.now() - found.oldest_at) / 1000, target.name)
             DROPPED.set(dropped[queue].count if queue in dropped else 0, target.name)
         self._log_dropped(dropped)
-        return list(backlogs)
+        view = self._ports.registry.view()
+        return [queue for queue in backlogs if not histories.is_paused(view, self._targets.get(queue))]
 
     def _log_dropped(self, dropped: dict[BucketId, Dropped]) -> None:
         now = trio.current_time()

@@ -16,8 +16,9 @@ from mys3d import limits
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.buckets.inventories import INVENTORIES, RUNS
 from mys3d.duties.buckets.snapshot_schedules import schedule_warnings
-from mys3d.duties.duty import Duty
+from mys3d.duties.duty import Duty, on_commands
 from mys3d.duties.monitoring.node_warnings import time_of
+from mys3d.duties.replication.newer_replicas import HELD_BACK
 from mys3d.duties.window import closed_seconds
 from mys3d.messages import Remedy
 from mys3d.model import targets as forms
@@ -26,9 +27,26 @@ from mys3d.model.changes import Stream
 from mys3d.model.names import AccessKey, BucketId, Instant, UserId
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.ports import AppliedEntry, Ports
-from mys3d.registry import buckets, dropped_events, members, outbox, queries, replication, targets
+from mys3d.registry import (
+    buckets,
+    dropped_events,
+    histories,
+    members,
+    outbox,
+    queries,
+    replica_status,
+    replication,
+    targets,
+)
 from mys3d.registry.buckets import PutDocument
-from mys3d.registry.commands import ChangeKey, NoteKeyUses, RecordCopies, SetReplication, TakeScheduledSnapshot
+from mys3d.registry.commands import (
+    ChangeKey,
+    NoteKeyUses,
+    RecordCopies,
+    ResumeTargets,
+    SetReplication,
+    TakeScheduledSnapshot,
+)
 from mys3d.registry.events import queue_of
 from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Reader
@@ -93,6 +111,36 @@ REPLICAS_FAIL: Final = Template(
         Remedy("replication-remove", {"bucket": ValueOf("bucket"), "name": ValueOf("target")}),
     ),
 )
+REPLICAS_HELD_BACK: Final = Template(
+    "replicas-held-back",
+    Kind.REPLICATION_FAILS,
+    Severity.WARNING,
+    "service_problems.replicas-held-back",
+    "service_problems.replicas-held-back-risk",
+    "service_problems.replicas-held-back-remedy",
+    (Remedy("replication-status", {"bucket": ValueOf("bucket")}),),
+)
+REPLICAS_MISSING: Final = Template(
+    "replicas-missing",
+    Kind.REPLICATION_FAILS,
+    Severity.WARNING,
+    "service_problems.replicas-missing",
+    "service_problems.replicas-missing-risk",
+    "service_problems.replicas-missing-remedy",
+    (
+        Remedy("replication-resync", {"bucket": ValueOf("bucket"), "name": ValueOf("target")}),
+        Remedy("replication-retry", {"bucket": ValueOf("bucket"), "name": ValueOf("target"), "accept_missing": True}),
+    ),
+)
+TARGETS_PAUSED: Final = Template(
+    "targets-paused",
+    Kind.TARGETS_PAUSED,
+    Severity.WARNING,
+    "service_problems.targets-paused",
+    "service_problems.targets-paused-risk",
+    "service_problems.targets-paused-remedy",
+    (Remedy("target-list", {}),),
+)
 REPLICATION_LAGS: Final = Template(
     "replication-lags",
     Kind.REPLICATION_FAILS,
@@ -136,11 +184,17 @@ KEY_EXPIRED: Final = Template(
 )
 
 
+def of_paused_targets(reader: Reader) -> Iterator[Problem]:
+    history, paused = histories.current(reader), histories.paused_targets(reader)
+    if history is not None and paused:
+        yield TARGETS_PAUSED.problem("", history.began_at, names=", ".join(each.name for each in paused))
+
+
 def of_events(reader: Reader) -> Iterator[Problem]:
     """Targets are few, and need no list."""
     for target in targets.targets(reader):
         queue = None if target.kind is forms.Kind.S3 else outbox.backlog(reader, Stream.EVENTS, queue_of(target))
-        if queue is not None and queue.trouble:
+        if queue is not None and queue.trouble and not histories.is_paused(reader, target):
             yield EVENTS_FAIL.problem(target.name, queue.oldest_at, count=queue.count, reason=queue.trouble)
 
 
@@ -178,10 +232,16 @@ def _of_replication(reader: Reader, bucket: BucketId, now: Instant) -> Iterator[
     if plan is None or name is None or rules is None:
         return
     for link in (each for each in plan.links if rules.is_enabled(each.target)):
+        if histories.is_paused(reader, targets.target(reader, link.target)):
+            continue
         subject, (pending_count, since) = f"{name}:{link.target}", replication.lag(reader, plan, link)
         if link.trouble or link.failed_count:
             reason = link.trouble or "".join(job.failure for job in replication.jobs(reader, link, True, 0, 1))
-            template = REPLICATION_STOPPED if link.trouble else REPLICAS_FAIL
+            if link.trouble:
+                is_lost = replica_status.loss_of(reader, bucket, link) is not None
+                template = REPLICAS_MISSING if is_lost else REPLICATION_STOPPED
+            else:
+                template = REPLICAS_HELD_BACK if reason == str(HELD_BACK) else REPLICAS_FAIL
             yield template.problem(
                 subject, since or 0, bucket=name, target=link.target, count=link.failed_count, reason=reason
             )
@@ -241,6 +301,7 @@ class Watchlist:
         )
         ports.registry.subscribe(self._on_applied, _COMMANDS)
         ports.registry.on_replaced(self._scan_soon)
+        on_commands(ports.registry, (ResumeTargets,), self._scan_soon)
 
     def _scan_soon(self) -> None:
         self._scan_at = 0.0

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
+from mys3d.duties.replication.newer_replicas import HELD_BACK, NewerReplicas
 from mys3d.duties.replication.remote_bucket import ENCRYPTION, encryption_headers, version_in
 from mys3d.duties.replication.replica_comparison import compare
 from mys3d.duties.replication.route import Blocked, Route, Unsupported, has_customer_key, is_given_up, is_there
@@ -79,11 +80,12 @@ def _needs_to_send(bucket: Bucket, key: str, version: Version | None) -> Iterato
 
 
 class Copying:
-    """`known` is what the target has, also after `run` has raised."""
+    """`known` is what the target has, also after `run` has raised, and `origin` the name under which it has it."""
 
     def __init__(self, route: Route, job: Job, copy: Copy, save: Callable[[Remote], Awaitable[None]]) -> None:
         """`save` stores the id of an upload while the job goes on."""
-        self.known = copy.remote
+        self.known, self.origin = copy.remote, copy.origin
+        self._newer = NewerReplicas(route, job)
         self._route, self._job, self._copy, self._save = route, job, copy, save
         self._remote, self._registry = route.remote, route.ports.registry
         self._refused_tags: Message | None = None  # why, unless the operator accepts copies without them
@@ -171,6 +173,7 @@ class Copying:
             await self._abort()
             return self._skip()
         self._check_order()
+        await self._newer.check_upload(version)
         edits, former = self.known.edits if self.known.upload else version.edits, self.known.version
         try:
             self.known = Remote(State.PRESENT, edits, await self._store(version, rule, edits))
@@ -180,7 +183,7 @@ class Copying:
             if error.code == "ReplicaExists":  # without edits: the first attempt may have been before them
                 return Remote(State.PRESENT, version=former)
             if error.code == "ReplicaSuperseded":
-                return self._skip()
+                return await self._overwrite_or_skip(version, rule)
             raise
         self._check_complete(version)
         await self._delete_replaced(former)
@@ -211,11 +214,22 @@ class Copying:
         if failure is not None:
             raise failure
 
+    async def _overwrite_or_skip(self, version: Version, rule: ReplicationRule) -> Remote:
+        """A mys3d has refused the version, because it has a later one."""
+        origin = self._newer.overwriting_origin(self.origin)
+        if origin == self.origin or not self._is_newest():
+            return self._skip()
+        self.origin = origin
+        return await self._create(version, rule)
+
+    def _is_newest(self) -> bool:
+        newest = versions.newest(self._registry.view(), self._route.bucket, self._job.key)
+        return newest is not None and newest.id == self._job.version
+
     def _skip(self) -> Remote:
         """The newest version is never given up: the later one may be deleted there before it arrives here."""
-        newest = versions.newest(self._registry.view(), self._route.bucket, self._job.key)
-        if newest is not None and newest.id == self._job.version:
-            raise Blocked(Message("replication.superseded"))
+        if self._is_newest():
+            raise Blocked(HELD_BACK if self._newer.is_inherited() else Message("replication.superseded"))
         return Remote(State.SKIPPED)
 
     async def _store(self, version: Version, rule: ReplicationRule, edits: Edits) -> str:
@@ -223,7 +237,7 @@ class Copying:
         await self._check_allowed(version)
         route, key = self._route, self._job.key
         newest = versions.newest(self._registry.view(), route.bucket, key) or version
-        replica = Replica(self._copy.origin, edits, origin_of("", newest).site)
+        replica = Replica(self.origin, edits, origin_of("", newest).site)
         if version.is_marker and self._remote.site:
             return await self._change(ReplicaChange("mark", replica))
         if version.is_marker:
@@ -337,7 +351,9 @@ class Copying:
             is_covered = route.is_covered(key, version.id)
             if version_id or not is_covered:
                 route.check_key(key)
-                await self._send_edits(version, {"versionId": version_id} if is_covered or self._has_id() else {})
+                named = version_id if is_covered or self._has_id() else ""
+                await self._newer.check_edits(version, self.known.edits, named)
+                await self._send_edits(version, {"versionId": named} if named else {})
                 self.known = replace(self.known, edits=version.edits)
                 self._check_complete(version)
             else:
@@ -406,8 +422,10 @@ class Copying:
             return
         version_id = route.version_id(key, self._job.version, self._copy)
         if version_id and not self._is_shared(version_id):
+            await self._newer.check_change(version_id)
             await self._unless_gone("DELETE", {"versionId": version_id})
         if not await self._restore_top() and await self._needs_plain_delete() and not await self._may_be_directory():
+            await self._newer.check_change()
             await self._unless_gone("DELETE", {})
         if not version_id:
             self._check_ids_are_proven()
@@ -463,7 +481,7 @@ class Copying:
             return False
         version, copy = top
         if version.id < self._job.version and not copy.is_resent and not await self._is_current_there(version, copy):
-            await self._registry.propose(ResendCopies(route.bucket, route.link.id, key, version.id))
+            await self._registry.propose(ResendCopies(route.bucket, route.link.id, key, version.id, self._job.replaces))
         return True
 
     async def _is_current_there(self, version: Version, copy: Copy) -> bool:

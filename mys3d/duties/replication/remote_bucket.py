@@ -4,7 +4,7 @@ Invariant: an answer is not trusted: what is kept of it is bounded.
 """
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
 from mys3d.errors import Unavailable
@@ -13,10 +13,11 @@ from mys3d.model.encryption import Method
 from mys3d.model.targets import Target
 from mys3d.ports import HttpAnswer, Ports, Streamed
 from mys3d.remote.address import Address, Credentials
-from mys3d.remote.client import S3Client
+from mys3d.remote.client import S3Client, etag_of
 from mys3d.remote.errors import Refused, is_like_web_server
 from mys3d.remote.pacing import Pacer
 from mys3d.s3 import replicas
+from mys3d.s3.extensions import IN_UTF_8
 from mys3d.s3.signer import path_of
 
 ENCRYPTION: Final = "x-amz-server-side-encryption"
@@ -24,6 +25,19 @@ _NOTHING: Final[Mapping[str, str]] = {}
 _ID_CHARS_MAX: Final = 1024  # S3 User Guide, "Version IDs"
 _QUOTA_CODES: Final = ("QuotaExceeded", "XMinioAdminBucketQuotaExceeded")
 _GARAGE_QUOTA: Final = "quota is reached"  # in the message of a 403 AccessDenied
+
+
+class Stored(NamedTuple):
+    """What a target shows under a key."""
+
+    size: int
+    etag: str
+    head: HttpAnswer | None = None  # None: the access key may only list it
+    is_marker: bool = False
+
+    @property
+    def may_be_held(self) -> bool:
+        return self.head is None or self.head.headers.get("x-amz-object-lock-legal-hold") == "ON"
 
 
 class RemoteBucket:
@@ -80,6 +94,26 @@ class RemoteBucket:
         except Refused as error:
             return error.region
         return ""
+
+    async def stored(self, key: str, version_id: str = "") -> Stored | None:
+        """The copy of this id, or without one the current object. None: there is none. Raises Unavailable."""
+        try:
+            answer = await self.send("HEAD", key, {"versionId": version_id} if version_id else {}, IN_UTF_8)
+        except Refused as error:
+            if error.status in (404, 405):
+                is_marker = error.answer.headers.get("x-amz-delete-marker") == "true"
+                return Stored(0, "", is_marker=True) if is_marker else None
+            if error.status != 403 or version_id:
+                raise
+            return await self._listed(key)
+        size = answer.headers.get("content-length", "")
+        return Stored(int(size) if size.isdecimal() else -1, etag_of(answer), answer)
+
+    async def _listed(self, key: str) -> Stored | None:
+        """An access key that may only write can still list."""
+        page = await self.client.call("ListObjectsV2", Prefix=key, MaxKeys=1, EncodingType="url")
+        entry = next((each for each in page.get("Contents", ()) if each.get("Key") == key), None)
+        return None if entry is None else Stored(entry.get("Size", -1), entry.get("ETag", "").strip('"'))
 
     async def send(
         self,

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
 from mys3d import limits
-from mys3d.duties.replication.remote_bucket import ENCRYPTION, version_in
+from mys3d.duties.replication.remote_bucket import ENCRYPTION, Stored, version_in
 from mys3d.duties.replication.route import Route
 from mys3d.messages import Message
 from mys3d.model.body import PartsBody
@@ -117,13 +117,40 @@ async def _of_tags(route: Route, key: ObjectKey, version: Version, version_id: s
     here = dict(version.content.tags)
     if not route.capabilities.has(Feature.TAGS):
         return route.capabilities.lack_of(Feature.TAGS) if here and route.lacks(Feature.TAGS) else None
-    answer = await route.remote.send("GET", key, {"tagging": "", **_query(version_id)})
-    listed = (await route.remote.client.parse("GetObjectTagging", answer)).get("TagSet", ())
-    there = {each.get("Key", ""): each.get("Value", "") for each in listed}
+    there = await tags_there(route, key, version_id)
     is_accepted = not there and route.remote.target.allows_without(Feature.TAGS)  # the target refused these
     if there == here or is_accepted:
         return None
     return Message("replica_differences.tags", here=len(here), there=len(there))
+
+
+async def tags_there(route: Route, key: ObjectKey, version_id: str) -> dict[str, str]:
+    """Empty if the target has not proven that it keeps tags. Raises Unavailable."""
+    if not route.capabilities.has(Feature.TAGS):
+        return {}
+    answer = await route.remote.send("GET", key, {"tagging": "", **_query(version_id)})
+    listed = (await route.remote.client.parse("GetObjectTagging", answer)).get("TagSet", ())
+    return {each.get("Key", ""): each.get("Value", "") for each in listed}
+
+
+async def has_bytes_of(route: Route, key: ObjectKey, version: Version, stored: Stored, version_id: str) -> bool:
+    """Read the copy if its ETag cannot tell. False also if it may not be read. Raises as `compare_bytes`."""
+    if stored.size != version.length or stored.etag == version.etag:
+        return stored.size == version.length
+    if stored.head is None:
+        return False
+    if _has_comparable_etag(route, version, stored.head) and "-" not in stored.etag:
+        return False
+    return await compare_bytes(route, key, version, version_id, range(version.length)) is None
+
+
+async def has_description_of(route: Route, key: ObjectKey, version: Version, stored: Stored) -> bool:
+    """False if the current object shows other metadata or tags than this version. Raises Unavailable."""
+    if stored.head is None:
+        return True
+    if route.capabilities.has(Feature.METADATA) and _different_headers(version, stored.head.headers):
+        return False
+    return await tags_there(route, key, "") in ({}, dict(version.content.tags))
 
 
 async def compare_bytes(route: Route, key: ObjectKey, version: Version, version_id: str, span: range) -> Message | None:

@@ -10,6 +10,7 @@ from itertools import accumulate, islice, takewhile
 import msgspec
 
 from mys3d import limits
+from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
 from mys3d.duties.replication import probing
 from mys3d.duties.replication.remote_bucket import RemoteBucket
@@ -19,13 +20,14 @@ from mys3d.model.capabilities import Capabilities, Feature, Support
 from mys3d.model.encryption import Method
 from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Version
-from mys3d.model.replication import Replication
+from mys3d.model.replication import Replication, site_of
 from mys3d.objects.encrypted import open_key
 from mys3d.objects.read import OpenObject, open_object
 from mys3d.ports import Ports
-from mys3d.registry import faults, listing, lost_copies, replicas, replication, targets, versions
+from mys3d.registry import buckets, faults, listing, lost_copies, replicas, replication, targets, versions
 from mys3d.registry.replication import CAPABILITIES, Copy, Link, State
 from mys3d.registry.transaction import Reader
+from mys3d.remote.pacing import Pacer
 
 
 class Blocked(Unavailable):
@@ -176,3 +178,15 @@ class Route(msgspec.Struct, frozen=True):
         if self.capabilities.versioning != "Off":
             return bool(listing.list_versions(view, self.bucket, prefix, "", listing.Start(), 1).entries)
         return bool(listing.list_objects(view, self.bucket, prefix, "", "", 1).entries)
+
+
+def route_of(
+    ports: Ports, vault: Vault, bucket_id: BucketId, link: Link, rules: Replication, pacer: Pacer | None = None
+) -> Route:
+    """Sends no request. Raises Unavailable: the bucket may not use the target, or its secret cannot be opened."""
+    view = ports.registry.view()
+    bucket, target = buckets.bucket_by_id(view, bucket_id), targets.target(view, link.target)
+    if bucket is None or target is None or not targets.may_use(view, bucket, target):
+        raise Unavailable(Message("replication.target-gone", name=link.target))
+    remote = RemoteBucket(ports, target, secret_of(vault, target), site_of(bucket), pacer)
+    return Route(ports, vault, bucket_id, link, rules, remote)

@@ -19,20 +19,19 @@ import trio
 
 from mys3d import limits
 from mys3d.auth import authors
-from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.replication import probing, retries
 from mys3d.duties.replication.job import Copying
-from mys3d.duties.replication.remote_bucket import RemoteBucket
-from mys3d.duties.replication.route import Blocked, Route
+from mys3d.duties.replication.presence import Presence
+from mys3d.duties.replication.route import Blocked, Route, route_of
 from mys3d.errors import Damaged, OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.messages import Message
 from mys3d.model.names import BucketId, Instant, ObjectKey
-from mys3d.model.replication import Replication, site_of
+from mys3d.model.replication import Replication
 from mys3d.model.targets import Target
 from mys3d.ports import Ports
-from mys3d.registry import buckets, replication, targets
+from mys3d.registry import histories, replication, targets
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import PlanCopies, RecordCopies, SetReplication
 from mys3d.registry.replication import CAPABILITIES, REPLICATION, CopyResult, Job, Link, Remote, State
@@ -94,6 +93,7 @@ class Replicator:
         self._turns = {each: trio.Semaphore(limits.replication_links_max) for each in (False, True)}
         self._planning, self._pacer = trio.Lock(), Pacer()
         self._keys: _KeyLocks = WeakValueDictionary()
+        self.presence: Final = Presence(ports, vault)
         self.duty: Final = Duty(
             ports, "replication", self.look, self._rest_seconds, leader_only=True, changes=(SetReplication,)
         )
@@ -172,28 +172,29 @@ class Replicator:
         if link is None:
             return True
         schedule.failed_count = link.failed_count if due.has_failed else 0
-        remote = await self._reach(due, link)
-        if remote is None:
+        route = await self._reach(due, link)
+        if route is None:
             return False
+        waited = not turns.value  # the target may be replaced while other links have their turns
         async with turns:
-            route = Route(self._ports, self._vault, due.bucket, link, due.rules, remote)
-            turn = _Turn(route, due.has_failed, self._keys)
+            if waited:
+                await self.presence.check(route)
+            turn = _Turn(route, due.has_failed, self._keys, self.presence)
             after = await turn.run(schedule.after, lambda: turns.statistics().tasks_waiting > 0)
         schedule.after = after if due.has_failed else 0
         return not turn.is_cut_off and (not due.has_failed or after > 0)
 
-    async def _reach(self, due: _Due, link: Link) -> RemoteBucket | None:
+    async def _reach(self, due: _Due, link: Link) -> Route | None:
         """Check the target and what it supports, and store why it cannot be used when that changes."""
-        view, trouble = self._ports.registry.view(), ""
-        bucket = buckets.bucket_by_id(view, due.bucket)
+        trouble = ""
         try:
-            if bucket is None or due.target is None or not targets.may_use(view, bucket, due.target):
-                raise Unavailable(Message("replication.target-gone", name=link.target))
+            route = route_of(self._ports, self._vault, due.bucket, link, due.rules, self._pacer)
+            if histories.is_paused(self._ports.registry.view(), route.remote.target):  # `due` may be of older rows
+                return None
             await authors.check(self._ports, due.rules.author_for(link.target), ())
-            secret = secret_of(self._vault, due.target)
-            remote = RemoteBucket(self._ports, due.target, secret, site_of(bucket), self._pacer)
-            await remote.check()
-            await _refresh(Route(self._ports, self._vault, due.bucket, link, due.rules, remote), self._keys)
+            await route.remote.check()
+            await self.presence.check(route)
+            await _refresh(route, self._keys)
         except Unavailable as error:
             trouble = printable(str(error))
         except S3Error as refusal:
@@ -202,7 +203,7 @@ class Replicator:
             if trouble:
                 log.warning("replication.stopped", target=link.target, why=trouble)
             await self._ports.registry.propose(RecordCopies(due.bucket, link.id, (), trouble))
-        return None if trouble else remote
+        return None if trouble else route
 
 
 def _lock_of(keys: _KeyLocks, route: Route, key: ObjectKey) -> trio.Lock:
@@ -237,7 +238,7 @@ def _survey(reader: Reader) -> tuple[dict[_Due, None], list[_Lag]]:
 
 def _work_of(reader: Reader, bucket: BucketId, link: Link) -> Iterator[_Due]:
     rules, target = REPLICATION.of(reader, bucket), targets.target(reader, link.target)
-    if rules is None or not rules.is_enabled(link.target):
+    if rules is None or not rules.is_enabled(link.target) or histories.is_paused(reader, target):
         return
     known = CAPABILITIES.of(reader, bucket, link.target)
     probed_at = known.probed_at if known and target and known.basis == probing.basis_of(target, rules) else None
@@ -259,10 +260,10 @@ def _show(lags: list[_Lag], now: Instant) -> None:
 class _Turn:
     """Runs the jobs of one queue, many keys at a time, and commits their results in batches."""
 
-    def __init__(self, route: Route, has_failed: bool, keys: _KeyLocks) -> None:
+    def __init__(self, route: Route, has_failed: bool, keys: _KeyLocks, presence: Presence) -> None:
         self.is_cut_off = False  # the target stopped answering
         self._route, self._has_failed, self._keys = route, has_failed, keys
-        self._registry = route.ports.registry
+        self._registry, self._presence = route.ports.registry, presence
         self._chains: dict[ObjectKey, deque[Job]] = {}
         self._window = trio.Semaphore(limits.replication_step_max)
         self._requests = trio.Semaphore(limits.replication_requests_max)
@@ -307,9 +308,10 @@ class _Turn:
         return due, page[-1].sequence if page else after
 
     async def _is_still_known(self) -> bool:
-        """A turn lasts as long as there is work, and the target's versioning may change meanwhile."""
+        """A turn lasts as long as there is work, and the target or its versioning may change meanwhile."""
         try:
             if self._may_send():  # or the results for a changed target would be replaced
+                await self._presence.check(self._route)
                 await _refresh(self._route, self._keys)
         except Unavailable:  # the next turn stores the reason
             self.is_cut_off = True
@@ -359,7 +361,7 @@ class _Turn:
         is_skipped = remote is not None and remote.state is State.SKIPPED
         JOBS.add(1, route.link.target, "skipped" if is_skipped else "done")
         SENT.add(0 if is_skipped or remote is None else job.size, route.link.target)
-        return CopyResult(job.sequence, remote)
+        return CopyResult(job.sequence, remote, origin=None if copying.origin == copy.origin else copying.origin)
 
     async def _is_reachable(self) -> bool:
         try:

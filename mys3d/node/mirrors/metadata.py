@@ -44,6 +44,8 @@ class Metadata:
         self.keeper: Final = Keeper(start)
         self.stamper: Final = Stamper(start, self.keeper)
         self._start: Final = start
+        self.is_forced: Final = start.is_forced
+        self.is_old_state = False  # as `open` has found: it is a copy, or lacks writes that it had in an earlier run
         self._is_open = False
         self._read_last = start.config.data  # the mirror that the rows came from when it was closed
 
@@ -59,7 +61,7 @@ class Metadata:
         _lock(self._start, self.keeper)
         _refuse_damaged_files(self._start)
         _mark(self._start)
-        starting.warn_of_old_state(self._start)
+        self.is_old_state = starting.warn_of_old_state(self._start)
         if self._start.is_forced:
             _give_up_vote(self.config, identities.load(self.config.data))
         self.keeper.open()

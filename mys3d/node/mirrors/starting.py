@@ -179,8 +179,8 @@ def newer_elsewhere(start: Start) -> str | None:
     return next((note.path for note in notes if note.lineage.is_newer_than(lineage.abridged())), None)
 
 
-def warn_of_old_state(start: Start) -> None:
-    """A whole copy is a deliberate way back, so it starts. It must not pass for the current state, though."""
+def warn_of_old_state(start: Start) -> bool:
+    """A whole copy is a deliberate way back, so it starts. Return whether it is one: it must not pass for current."""
     home, lineage = str(start.config.named_data.resolve()), start.history.lineage
     node = finding.node_in(start.config.data)
     notes = [note for note in stamps.read_notes(start.config.state) if (note.node, note.path) == (node, home)]
@@ -190,6 +190,9 @@ def warn_of_old_state(start: Start) -> None:
         log.error("this node was rolled back: it lacks writes that it had in an earlier run", data=home)
     elif (path := newer_elsewhere(start)) is not None:
         log.error("this is an old copy of a node: it lacks later writes", data=home, newer=path)
+    else:
+        return False
+    return True
 
 
 def _sound(places: list[Path]) -> tuple[Path, ...]:

@@ -3,10 +3,12 @@
 The new identity lies in DATA/refounding until everything else is on disk. Invariant: a directory is either what it was,
 or a whole cluster of one; in between no node starts in it, and a repetition finishes it. Objects, users and access keys
 stay as they are. Nodes, layout, the cluster's own keys and join tokens are new: members of the other one are strangers.
+It begins a new history, so it sends nothing to targets or backup destinations until it is resumed.
 """
 
 import shutil
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
@@ -33,14 +35,25 @@ from mys3d.model.members import Member
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.model.targets import IMPORT
 from mys3d.node.identity import founding, known_directories, rebirth, rejoining
-from mys3d.node.offline import former_members
+from mys3d.node.offline import former_members, sources
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
 from mys3d.peers.identity import Identity, Membership
 from mys3d.ports import Clock, Entropy
-from mys3d.registry import cluster, encryption_keys, entries, imports, keyring, keys, restores, schedules, targets
+from mys3d.registry import (
+    cluster,
+    encryption_keys,
+    entries,
+    histories,
+    imports,
+    keyring,
+    keys,
+    restores,
+    schedules,
+    targets,
+)
 from mys3d.registry.codec import encode
-from mys3d.registry.commands import InitialiseCluster, RotateKeys
+from mys3d.registry.commands import BeginHistory, InitialiseCluster, RotateKeys
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
@@ -128,8 +141,8 @@ def begin(config: NodeConfig, clock: Clock, entropy: Entropy, cluster_id: bytes 
 
 
 def with_targets(rows: Iterable[Row], vault: Vault, openers: Sequence[bytes], entropy: Entropy) -> Iterator[Row]:
-    """The same rows, with the secrets of targets and backup schedules sealed under the new cluster key, and those
-    schedules and the restores of snapshots paused, and an import cancelled."""
+    """The same rows, with the secrets of targets and backup schedules sealed under the new cluster key, the
+    restores of snapshots paused, and an import cancelled."""
     for key, row in rows:
         if key == keys.target(IMPORT):
             continue
@@ -219,6 +232,7 @@ def _founded(
             level=LEVEL,
             certificate=identity.certificate,
         ).apply(tx, at),
+        BeginHistory(entropy.token(histories.SALT_BYTES)).apply(tx, at),
     ]
     assert not any(isinstance(outcome, Rejected) for outcome in outcomes), f"rows of a cluster are left: {outcomes}"
     cluster.put_former(tx, origin.former)
@@ -254,3 +268,9 @@ def finish(config: NodeConfig, identity: Identity) -> None:
     write_remembered(data, {**config.remembered, "name": config.name, "zone": config.zone})
     shutil.rmtree(folder)
     known_directories.remember(config)
+
+
+def paused_in(config: NodeConfig) -> histories.Paused:
+    """What a cluster that `finish` has just made will not do until it is resumed. Raises Unavailable, OSError."""
+    with closing(sources.open_rows(config)) as store:
+        return histories.paused(store.reader())

@@ -12,6 +12,7 @@ from mys3d.cli.cluster import recover
 from mys3d.cli.failure import Exit
 from mys3d.model.names import Instant
 from mys3d.node.offline.recovering import Holdings
+from mys3d.registry.histories import Paused
 
 
 @pytest.fixture
@@ -24,6 +25,7 @@ def survivor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
     monkeypatch.setattr(recover.recovering, "look", look)
     monkeypatch.setattr(recover.recovering, "recover", lambda *_: "f" * 32)
+    monkeypatch.setattr(recover.refounding, "paused_in", lambda _: Paused([], [], []))
     return tmp_path / "n3"
 
 

@@ -24,7 +24,7 @@ from mys3d.model.targets import Kind, Target
 from mys3d.objects.undelete import undo_of
 from mys3d.ports import HttpAnswer, HttpRequest
 from mys3d.registry import buckets, outbox, trash
-from mys3d.registry.commands import ChangeSettings, SetTrash, UndoBucket
+from mys3d.registry.commands import BeginHistory, ChangeSettings, SetTrash, UndoBucket
 from tests.operations.conftest import open_store, sign_at_now
 from tests.s3.test_notification import document, entry
 from tests.typing_in import type_in
@@ -270,3 +270,20 @@ async def test_each_append_is_an_event_with_the_size_of_the_object(world: World,
         await world.client("PUT", "/photos/log", b"line", {"x-amz-write-offset-bytes": str(offset)})
     await world.lead()
     assert world.got["hook"] == [("log", 4), ("log", 8)]
+
+
+async def test_events_of_a_new_history_wait_within_their_limit_until_it_is_resumed(
+    world: World, nursery: Any, autojump_clock: Any
+) -> None:
+    await world.ports.registry.propose(ChangeSettings(event_backlog_max=10))
+    sent = await world.put("abcdef")
+    await world.ports.registry.propose(BeginHistory(b"salt"))
+    await world.add_hook("moved")  # as MinIO's variables may at the start
+    nursery.start_soon(world.lead, 100)
+    sent += await world.put("ghijkl")
+    await trio.sleep(10)
+    assert world.attempts_count == 0
+    assert {"targets-paused", "events-dropped"} <= {each.kind for each in cluster_warnings(world.ports)}
+    assert (await targets.resume(world.ports, calls.ResumeTargets())).events == ["broker", "hook"]
+    await trio.sleep(5)
+    assert world.got["broker"] == sorted(world.got["moved"]) == sent[2:]
