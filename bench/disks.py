@@ -31,8 +31,8 @@ from mys3d.bench.workload import Load, Workload, make_bucket
 from mys3d.cli.bench import others
 from mys3d.cli.bench.launch import Launch, is_ok
 from mys3d.cli.dev.plan import HOST
-from tests.campaigns.disks import LoopDisk
-from tests.campaigns.sandbox import NotHere, sandbox
+from tests.campaigns.sandbox import sandbox
+from tests.harness.disks import LoopDisk, NotHere
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 DISKS_COUNT: Final = 4

@@ -18,7 +18,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from mys3d.bench.sign import Keys, Signer
-from tests.system.conftest import DevCluster, free_port_run, start_dev
+from tests.free_ports import free_port_run
+from tests.system.conftest import DevCluster, start_dev
 
 SMALL_BYTES = 10_000
 CLIENTS = 32

@@ -28,10 +28,12 @@ from mys3d.cli.admin_client import ask_any
 from mys3d.cli.failure import Failure
 from tests.clients.cache import NotInstallable, conda
 from tests.clients.mc import VERSION as MC_VERSION
+from tests.harness.clients import AskedNode
+from tests.harness.software import TODAY
+from tests.harness.waiting import eventually
 from tests.importer.volume import real
 from tests.outside import nodes
 from tests.outside.stores import Store
-from tests.released.software import TODAY, Node, eventually
 
 STEPS: Final = ("speed", "kills", "volume")
 RUNNING: Final = ("planning", "copying", "comparing")
@@ -41,7 +43,7 @@ SHOWN_MAX: Final = 20
 
 
 @contextmanager
-def cluster() -> Iterator[list[Node]]:
+def cluster() -> Iterator[list[AskedNode]]:
     """Its directory is kept if something fails."""
     folder = Path(tempfile.mkdtemp(prefix="bench-import-"))
     try:
@@ -56,11 +58,11 @@ def cluster() -> Iterator[list[Node]]:
     shutil.rmtree(folder)
 
 
-def store_of(members: list[Node]) -> Store:
+def store_of(members: list[AskedNode]) -> Store:
     return Store("mys3d", "", members[1].s3, *nodes.KEYS, "us-east-1")
 
 
-def start_import(members: list[Node], source: Store | Path) -> subprocess.Popen[bytes]:
+def start_import(members: list[AskedNode], source: Store | Path) -> subprocess.Popen[bytes]:
     keys, address = {}, str(source)
     if isinstance(source, Store):
         keys, address = {"AWS_ACCESS_KEY_ID": source.access_key, "AWS_SECRET_ACCESS_KEY": source.secret_key}, source.url
@@ -69,23 +71,23 @@ def start_import(members: list[Node], source: Store | Path) -> subprocess.Popen[
         return subprocess.Popen(words, env=TODAY.environment(**keys), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
-def _log_of(members: list[Node]) -> Path:
+def _log_of(members: list[AskedNode]) -> Path:
     return members[0].data.with_name("import.log")
 
 
-def require_exit(members: list[Node], command: subprocess.Popen[bytes], *codes: int) -> None:
+def require_exit(members: list[AskedNode], command: subprocess.Popen[bytes], *codes: int) -> None:
     if command.wait() not in codes:
         raise SystemExit(f"mys3d import ended with {command.returncode}:\n{_log_of(members).read_text()[-4000:]}")
 
 
-def job_of(members: list[Node]) -> dict[str, Any] | None:
+def job_of(members: list[AskedNode]) -> dict[str, Any] | None:
     """None: there is none, or the cluster does not answer at the moment."""
     with suppress(Failure):
         return members[0].ask("import-status")["job"]
     return None
 
 
-def run_import(members: list[Node], source: Store | Path) -> int:
+def run_import(members: list[AskedNode], source: Store | Path) -> int:
     """Returns how many versions it has copied, and prints when each phase began."""
     command, began, phases = start_import(members, source), time.monotonic(), {}
     while command.poll() is None:
@@ -99,7 +101,7 @@ def run_import(members: list[Node], source: Store | Path) -> int:
     return members[0].ask("import-status")["job"]["copied"]["copied_versions"]
 
 
-def run_mirror(members: list[Node], server: real.Minio) -> None:
+def run_mirror(members: list[AskedNode], server: real.Minio) -> None:
     def host(url: str, access_key: str, secret_key: str) -> str:
         return url.replace("//", f"//{access_key}:{secret_key}@")
 
@@ -114,7 +116,7 @@ def run_mirror(members: list[Node], server: real.Minio) -> None:
             raise SystemExit(f"mc mirror ended with {done.returncode}: {done.stderr[-2000:]}")
 
 
-def measured(members: list[Node], minio: int | None, work: Callable[[], object]) -> tuple[float, str]:
+def measured(members: list[AskedNode], minio: int | None, work: Callable[[], object]) -> tuple[float, str]:
     """Returns the seconds, and the CPU time of each side as a text."""
 
     def used() -> dict[str, float]:
@@ -132,7 +134,7 @@ def measured(members: list[Node], minio: int | None, work: Callable[[], object])
     return seconds, ", ".join(f"{side} {now - before[side]:.1f} s" for side, now in used().items())
 
 
-def report(name: str, members: list[Node], seconds: float, cpu: str) -> float:
+def report(name: str, members: list[AskedNode], seconds: float, cpu: str) -> float:
     """Print the figures of a copy, and return its versions per second."""
     pages = store_of(members).s3().get_paginator("list_object_versions")
     count = sum(
@@ -165,7 +167,7 @@ def kills_due(job: dict[str, Any], objects_count: int) -> int:
     return {"planning": int(share > 0.3), "comparing": KILLS}.get(job["phase"], 0)
 
 
-def kill_leader(members: list[Node], job: dict[str, Any]) -> bool:
+def kill_leader(members: list[AskedNode], job: dict[str, Any]) -> bool:
     """False: there is none at the moment."""
     leaders = []
     with suppress(Failure):
@@ -176,12 +178,12 @@ def kill_leader(members: list[Node], job: dict[str, Any]) -> bool:
         if node.name in leaders:
             node.kill()
             print(f"  killed {node.name}: {job['phase']}, pass {job['pass_number']}, {job['walk']['keys']:,} keys")
-            node.start(TODAY)
+            node.start(software=TODAY)
             node.wait_until_ready()
     return bool(leaders)
 
 
-def import_under_kills(members: list[Node], server: real.Minio, objects_count: int, seed: int) -> None:
+def import_under_kills(members: list[AskedNode], server: real.Minio, objects_count: int, seed: int) -> None:
     """A small import ends before the tenth kill, and is then repeated."""
     kills, runs, began = 0, 0, time.monotonic()
     with import_data.changing(server.store.s3(), objects_count, seed) as changes:
@@ -204,7 +206,7 @@ def import_under_kills(members: list[Node], server: real.Minio, objects_count: i
     print(f"the import after the last write copied {run_import(members, server.store):,} versions")
 
 
-def count_differences(name: str, expected: Inventory, members: list[Node]) -> int:
+def count_differences(name: str, expected: Inventory, members: list[AskedNode]) -> int:
     lines = list(differences(expected, inventory(store_of(members), import_data.BUCKETS)))
     versions_count = sum(map(len, expected.values()))
     print(f"{name}: {len(lines)} differences in {versions_count:,} versions of {len(expected):,} keys")

@@ -1,10 +1,8 @@
 """One node of a directory: started, asked what it costs, stopped or killed, started again."""
 
-import os
-import signal
 import subprocess
-import sys
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -13,14 +11,14 @@ from mys3d.bench.measure import process_seconds, resident_bytes, resident_bytes_
 from mys3d.bench.sign import Keys
 from mys3d.bench.target import Target
 from tests.free_ports import free_port_run
+from tests.harness.nodes import TIED_TO_PIPE, Node
 
 BUCKET: Final = "scale"
 KEYS: Final = Keys("scale", "scale-secret")
 HOST: Final = "127.0.0.1"
-_SERVES: Final = b" serves S3 at "
+_SERVES: Final = " serves S3 at "
 START_SECONDS: Final = 900.0
 STOP_SECONDS: Final = 120.0
-_POLL_SECONDS: Final = 0.02
 _QUIET_STEP_SECONDS: Final = 1.0
 _QUIET_SHARE: Final = 0.1  # of a core: a node below it does nothing but its ticks and slow walks
 _QUIET_STEPS: Final = 3
@@ -51,16 +49,13 @@ class RunningNode:
         self.data: Final = data
         port = self.port = free_port_run(1)  # of S3; the admin port is the next
         self.target: Target
-        words = [sys.executable, "-m", "mys3d", "start", "--data", str(data), "--port", str(port)]
-        words += ["--bind", HOST, "--name", "scale", "--log-level", "warning", "--until-stdin-closes"]
-        environ = {name: text for name, text in os.environ.items() if not name.startswith(("MYS3D_", "S3_", "DB_"))}
-        environ |= {"S3_ACCESSKEY": KEYS.access_key, "S3_SECRETKEY": KEYS.secret_key, "MYS3D_METRICS_OPEN": "true"}
-        self._log: Final = data.parent / f"{data.name}.log"
+        words = ["start", "--data", data, "--port", port, "--bind", HOST, "--name", "scale", "--log-level", "warning"]
+        settings = {"S3_ACCESSKEY": KEYS.access_key, "S3_SECRETKEY": KEYS.secret_key, "MYS3D_METRICS_OPEN": "true"}
+        self._node: Final = Node(data.name, data, port)
         began = time.monotonic()
-        with self._log.open("wb") as log:
-            self._process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=log, stderr=log, env=environ)
+        self._node.launch(*words, TIED_TO_PIPE, **settings)
         try:
-            self._wait(began)
+            self._node.wait_until_logged(_SERVES, START_SECONDS)  # it is ready a moment before it knows its root key
         except BaseException:
             self.kill()
             raise
@@ -69,17 +64,7 @@ class RunningNode:
 
     @property
     def pid(self) -> int:
-        return self._process.pid
-
-    def _wait(self, began: float) -> None:
-        while not self._is_ready():
-            if self._process.poll() is not None or time.monotonic() > began + START_SECONDS:
-                raise SystemExit(f"the node of {self.data} does not start:\n{self._log.read_text()[-2000:]}")
-            time.sleep(_POLL_SECONDS)
-
-    def _is_ready(self) -> bool:
-        """A new node answers that it is ready a moment before it knows its root key: it has said that it serves."""
-        return _SERVES in self._log.read_bytes()
+        return self._node.pid
 
     def quiet(self, seconds_max: float) -> Quiet:
         """Wait until the node has nothing to do."""
@@ -101,22 +86,12 @@ class RunningNode:
 
     def stop(self) -> None:
         """In good order: everything is flushed."""
-        self._process.send_signal(signal.SIGINT)
-        try:
-            self._process.wait(STOP_SECONDS)
-        except subprocess.TimeoutExpired:
-            self.kill()
-        self._close_stdin()
+        with suppress(subprocess.TimeoutExpired):
+            self._node.interrupt(STOP_SECONDS)
 
     def kill(self) -> None:
         """As a crash does it."""
-        self._process.kill()
-        self._process.wait()
-        self._close_stdin()
-
-    def _close_stdin(self) -> None:
-        assert self._process.stdin is not None
-        self._process.stdin.close()
+        self._node.kill()
 
 
 def disk_bytes(folder: Path) -> int:

@@ -6,9 +6,8 @@ import os
 import threading
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
-
-import trio
 
 from mys3d import limits
 from mys3d.blobs import record
@@ -22,6 +21,7 @@ from mys3d.limits import MIB
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch
 from mys3d.ports import Misplaced
+from tests.harness import waiting
 
 CLUSTER = b"cluster of tests"
 EPOCH = GcEpoch(5)
@@ -39,11 +39,7 @@ def unreferenced(_: Digest) -> bool:
     return False
 
 
-async def until(is_so: Callable[[], object]) -> None:
-    """Wait for threads, in real time."""
-    with trio.fail_after(20):
-        while not is_so():  # noqa: ASYNC110
-            await trio.sleep(0.002)
+until = partial(waiting.until, seconds=20, pause=0.002)  # for threads, in real time
 
 
 def take_offline(disks: StoreDisks, path: str, why: str) -> None:

@@ -4,10 +4,6 @@ The process is killed first, then the file system is shut down without flushing 
 exactly this test). Shutting down before killing would report false losses: a sync in flight may return 0.
 """
 
-import fcntl
-import os
-import struct
-import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -19,46 +15,21 @@ from mys3d.blobs.space import measure
 from mys3d.blobs.volume import DiskCalls
 from mys3d.model.digest import digest_of
 from tests.blobs.sharded import check_written, seeds_before_a_kill
-
-SHUTDOWN = 0x8004587D  # EXT4_IOC_SHUTDOWN
-WITHOUT_FLUSHING = 2
-
-
-class Disk:
-    """A file with ext4 on it, mounted over a loop device."""
-
-    def __init__(self, image: Path, folder: Path) -> None:
-        self.image = image
-        self.folder = folder
-
-    def mount(self) -> None:
-        subprocess.run(["mount", "-o", "loop", str(self.image), str(self.folder)], check=True, capture_output=True)
-
-    def cut_power(self) -> None:
-        fd = os.open(self.folder, os.O_RDONLY)
-        fcntl.ioctl(fd, SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
-        os.close(fd)
-        subprocess.run(["umount", str(self.folder)], check=True)
-        self.mount()
+from tests.harness.disks import LoopDisk, NotHere
 
 
 @pytest.fixture
-def disk(tmp_path: Path) -> Iterator[Disk]:
-    made = Disk(tmp_path / "image", tmp_path / "disk")
-    made.folder.mkdir()
-    with made.image.open("wb") as file:
-        file.truncate(1 << 30)
+def disk(tmp_path: Path) -> Iterator[LoopDisk]:
     try:
-        subprocess.run(["mkfs.ext4", "-q", str(made.image)], check=True, capture_output=True)
-        made.mount()
-    except (OSError, subprocess.CalledProcessError) as error:
-        pytest.skip(f"a loop device cannot be mounted here: {error}")
+        made = LoopDisk(tmp_path / "image", tmp_path / "disk", 1 << 30)
+    except NotHere as reason:
+        pytest.skip(str(reason))
     yield made
-    subprocess.run(["umount", str(made.folder)], check=True)
+    made.unmount()
 
 
 @pytest.mark.campaign
-def test_no_power_cut_loses_what_was_acknowledged(disk: Disk, kill_writer: Callable[..., list[bytes]]) -> None:
+def test_no_power_cut_loses_what_was_acknowledged(disk: LoopDisk, kill_writer: Callable[..., list[bytes]]) -> None:
     acknowledged: set[bytes] = set()
     for cut in range(15):
         acknowledged.update(kill_writer(1 + cut * 67 % 400, disk.folder / "blobs", cut))
@@ -76,7 +47,7 @@ def test_no_power_cut_loses_what_was_acknowledged(disk: Disk, kill_writer: Calla
 
 
 @pytest.mark.campaign
-async def test_no_power_cut_loses_an_acknowledged_shard(disk: Disk) -> None:
+async def test_no_power_cut_loses_an_acknowledged_shard(disk: LoopDisk) -> None:
     seeds: list[int] = []
     for cut in range(6):
         seeds += seeds_before_a_kill(disk.folder, 1000 * cut, 1 + 3 * cut)

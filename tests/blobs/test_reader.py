@@ -4,7 +4,6 @@ import errno
 import os
 import random
 import resource
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
 from mys3d.errors import Damaged
 from mys3d.model.digest import Digest
+from tests.harness.waiting import eventually
 
 STRETCH = limits.sub_digest_bytes
 Build = Callable[..., tuple[Digest, bytes]]
@@ -49,11 +49,11 @@ def flip(directory: Directory, offset: int, bit: int) -> None:
 
 def held(reader: Reader, name: Digest, place: Place, start: int, stop: int):
     """What is in memory. A page that is being written to the disk counts as one that is not: it is tried again."""
-    deadline = time.monotonic() + 10
-    while (found := reader.read_cached(name, place, start, stop)) is None:
-        assert time.monotonic() < deadline, "the bytes stay in memory"
-        time.sleep(0.001)
-    return found
+
+    def look() -> list:  # an empty range gives empty bytes
+        return [] if (found := reader.read_cached(name, place, start, stop)) is None else [found]
+
+    return eventually(look, 10, "the bytes stay in memory", 0.001)[0]
 
 
 def test_a_cached_read_and_a_waiting_read_return_the_same(

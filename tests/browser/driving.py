@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.select import Select
 
 from tests.browser.mapping import ADDRESS, map_ports
+from tests.harness.waiting import eventually
 from tests.system.conftest import DevCluster
 
 WAIT_SECONDS = 60.0  # other workers run their clusters on the same cores
@@ -145,17 +145,14 @@ class Person:
 
     def until(self, statement: Callable[[], Any], what: str, seconds: float = WAIT_SECONDS) -> Any:
         """The first true answer of a statement. A page that changes meanwhile is looked at again."""
-        deadline = time.monotonic() + seconds
-        while True:
-            is_late = time.monotonic() >= deadline  # before the look, which may itself be slow
+
+        def look() -> Any:
             try:
-                answer = statement()
+                return statement()
             except (StaleElementReferenceException, WebDriverException):
-                answer = None
-            if answer:
-                return answer
-            assert not is_late, f"not within {seconds} s: {what}\n{self.text[:3000]}\n{self.complaints()}"
-            time.sleep(0.05)
+                return None
+
+        return eventually(look, seconds, what, explain=lambda: f"{self.text[:3000]}\n{self.complaints()}")
 
     def check_accessibility(self) -> None:
         """Nothing serious keeps people with a screen reader or a keyboard alone from using this page."""

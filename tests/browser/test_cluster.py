@@ -37,7 +37,7 @@ def site(tmp_path: Path, loop_disk: Callable[[int], Path]) -> Iterator[Site]:
 def test_a_failed_disk_is_replaced(driver: Chrome, site: Site, loop_disk: Callable[[int], Path]) -> None:
     first, second, new = (loop_disk(600 * MIB) for _ in range(3))
     machine = site.machine()
-    machine.environment["MYS3D_SURVIVE"] = "1"
+    machine.settings["MYS3D_SURVIVE"] = "1"
     machine.serve("start", "--name", "box", "--bucket", BUCKET, "--blobs", f"{first}/blobs,{second}/blobs")
     site.fill(machine, 24)
     shutil.rmtree(second / "blobs", ignore_errors=True)  # the node may add a file meanwhile

@@ -6,9 +6,7 @@ processes die with this one.
 
 import http.client
 import json
-import shutil
 import signal
-import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -20,13 +18,13 @@ from mys3d.cli.nodes import read_node
 from mys3d.model.admin_calls import API_PATH
 from mys3d.node.ownership.survey import best_place
 from tests.campaigns.client import Keys
-from tests.released.software import TODAY, Software
+from tests.harness.nodes import Node
+from tests.harness.waiting import eventually
 
 START_SECONDS = 90.0
 HEAL_SECONDS = 120.0
 TEND_SECONDS = 0.02
 RESTART_SECONDS = 0.25
-STOP_SECONDS = 60.0
 KEYS = Keys("CAMPAIGNKEY", "campaign-secret-key")
 KEY_SETTINGS = {"MYS3D_ACCESS_KEY": KEYS.access_key, "MYS3D_SECRET_KEY": KEYS.secret_key}
 BUCKET = "campaign"
@@ -59,32 +57,22 @@ def in_own_session(place: Place) -> Place:
     return replace(place, wrapper=("setsid", *place.wrapper))
 
 
-@dataclass(slots=True)
-class Node:
-    place: Place
-    process: subprocess.Popen[bytes] | None = None
-    software: Software = TODAY
-    is_wanted: bool = True
-    start_at: float = 0.0  # a restart waits until then
-    starts_count: int = 0
+class Member(Node):
+    """The node at a place, and what its supervisor knows of it."""
 
-    @property
-    def name(self) -> str:
-        return self.place.name
+    def __init__(self, place: Place) -> None:
+        super().__init__(
+            place.name, place.data, place.port, disks=(place.volumes,) if place.volumes else (), host=place.host,
+            zone=place.zone, wrapper=place.wrapper, settings=place.settings, log_file=place.log,
+        )  # fmt: skip
+        self.place = place
+        self.is_wanted = True
+        self.start_at = 0.0  # a restart waits until then
+        self.starts_count = 0
 
-    @property
-    def pid(self) -> int:
-        assert self.process is not None
-        return self.process.pid
-
-    @property
-    def is_running(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def log_tail(self, lines: int = 12) -> str:
-        if self.process is None:
-            return "not started"
-        return "\n".join(self.place.log.read_text(errors="replace").splitlines()[-lines:])
+    def move_to(self, port: int) -> None:
+        """It listens there from its next start on."""
+        self.port, self.place = port, replace(self.place, port=port)
 
 
 @dataclass
@@ -94,12 +82,12 @@ class Cluster:
     places: list[Place]
     extra: tuple[str, ...] = ()  # words of the command line that every node gets
     environment: dict[str, str] = field(default_factory=dict)
-    nodes: dict[str, Node] = field(init=False)
+    nodes: dict[str, Member] = field(init=False)
     crashes: list[str] = field(default_factory=list)  # nodes that ended unexpectedly, with the end of their logs
     started: float = field(default_factory=time.monotonic)
 
     def __post_init__(self) -> None:
-        self.nodes = {place.name: Node(place) for place in self.places}
+        self.nodes = {place.name: Member(place) for place in self.places}
 
     @property
     def names(self) -> list[str]:
@@ -121,11 +109,11 @@ class Cluster:
     def add(self, place: Place) -> None:
         """One node more, which does not run yet."""
         self.places.append(place)
-        self.nodes[place.name] = Node(place)
+        self.nodes[place.name] = Member(place)
 
     def drop(self, name: str) -> None:
         """Forget a node that has ended and does not come back."""
-        self._forget(self.nodes.pop(name))
+        self.nodes.pop(name).kill()
         self.places = [place for place in self.places if place.name != name]
 
     def _voters_wanted(self) -> int:
@@ -141,72 +129,43 @@ class Cluster:
     def launch(self, name: str, token: str | None = None, options: tuple[str, ...] = ()) -> None:
         """Start the process, which joins if it gets a token. Main thread only: it dies with this thread."""
         node = self.nodes[name]
-        place = node.place
-        place.data.mkdir(parents=True, exist_ok=True)
-        flags = {"name": name, "zone": place.zone or name, "port": str(place.port)}
-        flags |= {"bind": place.host, "advertise": place.host}
+        node.data.mkdir(parents=True, exist_ok=True)
+        settings = KEY_SETTINGS | HASTE | {"MYS3D_ADMIN_BIND": node.host}
         if token is None and name == self.places[0].name:
-            flags["bucket"] = BUCKET
-        settings = KEY_SETTINGS | HASTE | place.settings | {"MYS3D_ADMIN_BIND": place.host}
-        if place.volumes and "--rejoin" not in options:
-            words = ["server", place.volumes]
-            flags |= {} if token is None else {"token": token}
-            settings |= {f"MYS3D_{flag.upper()}": value for flag, value in flags.items()}
-        else:
-            words = [*(["start"] if token is None else ["join", token]), "--data", str(place.data)]
-            words += [word for flag, value in flags.items() for word in (f"--{flag}", value)]
-        words += [*self.extra, *options, "--until-stdin-closes"]
-        guard = ["setpriv", "--pdeathsig", "KILL"] if shutil.which("setpriv") else []
-        self._forget(node)
-        with place.log.open("ab") as log:
-            node.process = subprocess.Popen(
-                [*place.wrapper, *guard, *node.software.words(*words)],
-                env=node.software.environment(**settings) | self.environment,
-                stdin=subprocess.PIPE, stdout=log, stderr=log,
-            )  # fmt: skip
+            if node.disks:
+                settings["MYS3D_BUCKET"] = BUCKET
+            else:
+                options = ("--bucket", BUCKET, *options)
+        node.start(*self.extra, *options, token=token, **settings | self.environment)
         node.is_wanted = True
         node.starts_count += 1
-
-    def _forget(self, node: Node) -> None:
-        """Close our end of a process that has ended."""
-        if node.process is not None and node.process.stdin is not None:
-            node.process.stdin.close()
 
     def end(self, name: str) -> None:
         """Stop a node in good order, as an operator does, and leave it down."""
         node = self.nodes[name]
         node.is_wanted = False
-        self._signal(name, signal.SIGTERM)
-        assert node.process is not None
-        if node.process.wait(STOP_SECONDS) != 0:
-            self.crashes.append(f"{name} ended with {node.process.returncode} when it was stopped:\n{node.log_tail()}")
+        node.send(signal.SIGTERM)
+        if code := node.ended():
+            self.crashes.append(f"{name} ended with {code} when it was stopped:\n{node.log_tail()}")
 
     def kill(self, *names: str) -> None:
         """kill -9, all at once, and leave them down."""
-        for name in names:
-            self.nodes[name].is_wanted = False
-            self._signal(name, signal.SIGKILL)
-        for name in names:
-            process = self.nodes[name].process
-            if process is not None:
-                process.wait(30)
-
-    def _signal(self, name: str, number: signal.Signals) -> None:
-        node = self.nodes[name]
-        if node.is_running:
-            assert node.process is not None
-            node.process.send_signal(number)
+        nodes = [self.nodes[name] for name in names]
+        for node in nodes:
+            node.is_wanted = False
+            node.send(signal.SIGKILL)
+        for node in nodes:
+            if node.process is not None:
+                node.ended(30)
 
     def pause(self, name: str) -> None:
-        self._signal(name, signal.SIGSTOP)
+        self.nodes[name].send(signal.SIGSTOP)
 
     def resume(self, name: str) -> None:
-        self._signal(name, signal.SIGCONT)
+        self.nodes[name].send(signal.SIGCONT)
 
     def stop(self) -> None:
         self.kill(*self.names)
-        for node in self.nodes.values():
-            self._forget(node)
 
     def count_logged(self, words: str) -> int:
         """How often the nodes logged this so far."""
@@ -236,12 +195,12 @@ class Cluster:
 
     def wait_for(self, statement: Callable[[], Any], seconds: float, what: str) -> float:
         """Wait until the statement is true. Returns how long that took, s; fails with what the nodes logged last."""
+
+        def explain() -> str:
+            return "\n".join([str(self.status()), *(f"--- {n.name}\n{n.log_tail()}" for n in self.nodes.values())])
+
         began = time.monotonic()
-        while not statement():
-            if time.monotonic() > began + seconds:
-                tails = "\n".join(f"--- {node.name}\n{node.log_tail()}" for node in self.nodes.values())
-                raise AssertionError(f"not within {seconds:g} s: {what}\n{self.status()}\n{tails}")
-            self.wait(0.1)
+        eventually(statement, seconds, what, 0.1, explain=explain, sleep=self.wait)
         return time.monotonic() - began
 
     def heal(self, seconds: float = HEAL_SECONDS) -> float:

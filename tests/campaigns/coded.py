@@ -18,8 +18,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.campaigns.client import Answer, Connection, NoAnswer
 from tests.campaigns.cluster import BUCKET, KEYS, START_SECONDS, Cluster
-from tests.campaigns.disks import LoopDisk
 from tests.campaigns.machine import NOTICE_SECONDS, Machine, loop_disk, place_on
+from tests.harness.disks import LoopDisk
 
 SETTLE_SECONDS = 300.0
 AT_ONCE = {"MYS3D_ERASURE_CODING_AFTER_MS": "0", "MYS3D_METRICS_OPEN": "true"}

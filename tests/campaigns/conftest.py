@@ -14,12 +14,13 @@ from tests.campaigns.cluster import Cluster, Place
 from tests.campaigns.coded import Fleet
 from tests.campaigns.disks import HardDisk
 from tests.campaigns.machine import Machine, hard_disks_of, machine_on
-from tests.campaigns.sandbox import NotHere, sandbox
+from tests.campaigns.sandbox import sandbox
 from tests.campaigns.world import World, build
 from tests.clients.cache import NotInstallable, conda
 from tests.free_ports import free_port_run
+from tests.harness.disks import NotHere
+from tests.harness.software import TODAY, Software
 from tests.outside.stores import PACKAGES
-from tests.released.software import TODAY, Software
 
 DISK_BYTES = 2 << 30
 

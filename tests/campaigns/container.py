@@ -14,7 +14,8 @@ from typing import Final, NamedTuple
 from mys3d.bench.network import run_tool
 from tests.campaigns import debian_systems
 from tests.campaigns.control_groups import control_group
-from tests.released.software import eventually
+from tests.harness.disks import make_image
+from tests.harness.waiting import eventually
 
 PACKAGES: Final = (
     "systemd",
@@ -79,9 +80,7 @@ class Container:
     def add_disk(self, name: str, point: str = "") -> None:
         """An empty disk, from the next boot on. With `point` it is plugged in, and has a line in fstab."""
         image = self._folder / f"{name}.image"
-        with image.open("wb") as file:
-            file.truncate(DISK_BYTES)
-        run_tool("mkfs.ext4", "-q", str(image))
+        make_image(image, DISK_BYTES)
         device = run_tool("losetup", "--find", "--show", str(image)).strip()
         self._stack.enter_context(open(device, "rb"))  # noqa: SIM115 # the stack closes it
         run_tool("losetup", "--detach", device)  # which takes effect when its last user has ended

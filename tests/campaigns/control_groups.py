@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.sandbox import NotHere
-from tests.released.software import eventually
+from tests.harness.disks import NotHere
+from tests.harness.waiting import eventually
 
 ROOT: Final = Path("/sys/fs/cgroup")
 EMPTY_SECONDS: Final = 30.0

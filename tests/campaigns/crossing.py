@@ -27,6 +27,7 @@ from mys3d.admin import calls
 from mys3d.cli.client import call
 from mys3d.cli.failure import Failure
 from mys3d.erasure import isal, reference
+from tests.harness.waiting import eventually
 
 KEYS: Final = ("crossing", "a-secret-of-the-crossing")
 DISKS: Final = [Path(f"/mnt/crossing/d{number}") for number in (1, 2, 3, 4)]
@@ -49,9 +50,7 @@ def mys3d(*words: str) -> str:
 
 def wait_for(is_so: Callable[[], object], what: str) -> None:
     began = time.monotonic()
-    while not is_so():
-        assert time.monotonic() - began < WAIT_SECONDS, f"not within {WAIT_SECONDS:.0f} s: {what}"
-        time.sleep(3)
+    eventually(is_so, WAIT_SECONDS, what, 3)
     print(f"{what}: {time.monotonic() - began:.0f} s", flush=True)
 
 

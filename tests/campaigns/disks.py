@@ -1,150 +1,18 @@
-"""A disk that can fail, hang, lose its power, or be slow.       Floor: tests. Called by: campaigns.
+"""Loop disks that sleep, fail unnoticed, or are slow."""
 
-Law: in a power cut processes are killed first, then the file system is shut down without flushing anything. The other
-way round would report losses that are none: a sync in flight may return 0. A frozen file system is thawed however this
-process ends.
-"""
-
-import fcntl
 import os
-import shutil
-import struct
 import subprocess
 import sys
-import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
-from random import Random
 
 from mys3d.bench.network import run_tool
 from tests.campaigns import drive
-from tests.campaigns.sandbox import NotHere
-from tests.released.software import eventually
+from tests.harness.disks import LoopDisk, NotHere, make_image
 
-SHUTDOWN = 0x8004587D  # EXT4_IOC_SHUTDOWN
-WITHOUT_FLUSHING = 2
-RELEASE_SECONDS = 30.0
-LINGER_SECONDS = 10.0
 BLKIO = Path("/sys/fs/cgroup/blkio")
-SYNC_FILE_RANGE_WRITE = 2
 BLOCK_BYTES = 4096
-
-
-class LoopDisk:
-    """A file with ext4 on it, mounted over a loop device."""
-
-    options = "loop"
-
-    def __init__(self, image: Path, folder: Path, size_bytes: int) -> None:
-        self.image = image
-        self.folder = folder
-        self.size_bytes = size_bytes
-        folder.mkdir(parents=True)
-        self.renew()
-
-    def renew(self) -> None:
-        """Mount a new, empty disk in place of this one, which is unmounted."""
-        self.image.unlink(missing_ok=True)
-        with self.image.open("wb") as file:
-            file.truncate(self.size_bytes)
-        run_tool("mkfs.ext4", "-q", str(self.image))
-        self.mount()
-
-    def mount(self) -> None:
-        """Mount it afresh.
-
-        The kernel may hold a file system for a moment after `umount`. `mount` would then reuse its loop device, and
-        give back the same one: shut down, or with all that it had not written.
-        """
-        eventually(
-            lambda: not run_tool("losetup", "-j", str(self.image)), RELEASE_SECONDS, f"{self.image} is released", 0.02
-        )
-        done = subprocess.run(
-            ["mount", "-o", self.options, self.image, self.folder], capture_output=True, text=True, check=False
-        )
-        if done.returncode != 0:
-            raise NotHere(f"a loop device cannot be mounted here: {done.stderr.strip()}")
-        os.listdir(self.folder)  # raises EIO if it is still shut down
-
-    def cut_power(self) -> None:
-        """Lose what was not written yet. No process may have a file open."""
-        self.fail()
-        self.unmount()
-        self.mount()
-
-    def fail(self) -> None:
-        """Lose what was not written yet, and answer further calls with EIO."""
-        descriptor = os.open(self.folder, os.O_RDONLY)
-        fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
-        os.close(descriptor)
-
-    @property
-    def is_mounted(self) -> bool:
-        return f" {self.folder} " in Path("/proc/thread-self/mountinfo").read_text()
-
-    def unmount(self) -> None:
-        """A gateway has volumes open for reading until it notices that its node was killed."""
-        deadline = time.monotonic() + LINGER_SECONDS
-        while self.is_mounted and time.monotonic() < deadline:
-            if self.try_unmount():
-                return
-            time.sleep(0.02)
-        run_tool("umount", str(self.folder))  # raises with the cause
-
-    def try_unmount(self) -> bool:
-        """False: a process still has a file of it open."""
-        return subprocess.run(["umount", str(self.folder)], capture_output=True, check=False).returncode == 0
-
-    def detach(self) -> None:
-        """Unmount it lazily: its paths are gone, and open files continue to work."""
-        run_tool("umount", "--lazy", str(self.folder))
-
-    def erase(self) -> None:
-        """Delete all files, as `rm -rf` does."""
-        for path in self.folder.iterdir():
-            if path.is_dir():
-                shutil.rmtree(path, ignore_errors=True)  # a running node may add or remove a file meanwhile
-            else:
-                path.unlink(missing_ok=True)
-
-    @contextmanager
-    def frozen(self) -> Iterator[None]:
-        """Every write to it hangs, and no signal ends the process that waits."""
-        script = 'fsfreeze --freeze "$0" && echo && read line; fsfreeze --unfreeze "$0"'
-        pipe = subprocess.PIPE
-        with subprocess.Popen(
-            ["sh", "-c", script, str(self.folder)], stdin=pipe, stdout=pipe, start_new_session=True
-        ) as guard:
-            assert guard.stdout is not None
-            assert guard.stdout.readline(), f"{self.folder} cannot be frozen"
-            yield
-
-    def write_back(self) -> None:
-        """Write what the kernel has left dirty."""
-        run_tool("sync", "--file-system", str(self.folder))
-
-    def write_back_some(self, dice: Random, share: float = 0.5) -> None:
-        """Let random ranges of a share of its files reach the disk early: a kernel writes in any order."""
-        for path in sorted(self.folder.rglob("*")):
-            if not path.is_file() or dice.random() >= share:
-                continue
-            try:
-                descriptor = os.open(path, os.O_RDONLY)
-            except FileNotFoundError:  # the node has just removed it
-                continue
-            size = max(1, os.fstat(descriptor).st_size)
-            for _ in range(dice.randrange(1, 4)):
-                start = dice.randrange(size)
-                _sync_file_range(descriptor, start, dice.randrange(1, 1 << 20))
-            os.close(descriptor)
-
-    @property
-    def device(self) -> str:
-        """major:minor, for the block throttle."""
-        number = self.folder.stat().st_dev
-        return f"{os.major(number)}:{os.minor(number)}"
 
 
 class HardDisk(LoopDisk):
@@ -157,20 +25,8 @@ class HardDisk(LoopDisk):
             raise NotHere("needs FUSE")
         platters, bay = folder / f"d{number}.image", folder / f"d{number}.drive"
         bay.mkdir(parents=True)
-        with platters.open("wb") as file:
-            file.truncate(size_bytes)
-        # Otherwise the kernel initializes the file system in the background.
-        run_tool(
-            "mkfs.ext4",
-            "-q",
-            "-b",
-            str(BLOCK_BYTES),
-            "-i",
-            "8192",
-            "-E",
-            "lazy_itable_init=0,lazy_journal_init=0",
-            str(platters),
-        )
+        at_once = "lazy_itable_init=0,lazy_journal_init=0"  # or the kernel initializes it in the background
+        make_image(platters, size_bytes, "ext4", "-b", str(BLOCK_BYTES), "-i", "8192", "-E", at_once)
         words = [sys.executable, drive.__file__, str(platters), str(bay)]
         self._drive = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
         self._confirmed()
@@ -228,14 +84,6 @@ class HardDisk(LoopDisk):
         if self.is_mounted:
             self.unmount()
         self._drive.communicate()
-
-
-def _sync_file_range(descriptor: int, start: int, length: int) -> None:
-    import ctypes
-
-    libc = ctypes.CDLL(None, use_errno=True)
-    offset = ctypes.c_int64
-    libc.sync_file_range(descriptor, offset(start), offset(length), ctypes.c_uint(SYNC_FILE_RANGE_WRITE))
 
 
 class Throttle:

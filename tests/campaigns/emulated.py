@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from mys3d.bench.network import run_tool
 from tests.campaigns import debian_systems
+from tests.harness.disks import make_image
 
 KERNEL_SUITE: Final = "trixie"  # the first with a kernel for pages of 16 KiB. No release has one for 64 KiB.
 FLAVOURS: Final = {16384: "arm64-16k", 4096: "arm64"}  # by the size of a page
@@ -94,7 +94,7 @@ def run_on_arm(guest: Guest, script: str, page_bytes: int, disks: Sequence[Path]
 
 
 def _image_of(tree: Path, image: Path) -> Path:
-    run_tool("mkfs.ext4", "-q", "-F", "-d", str(tree), str(image), "8G")
+    make_image(image, 8 << 30, "ext4", "-d", str(tree))
     return image
 
 

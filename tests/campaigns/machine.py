@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from tests.campaigns.cluster import HEAL_SECONDS, START_SECONDS, Cluster, Place
-from tests.campaigns.disks import HardDisk, LoopDisk
+from tests.campaigns.disks import HardDisk
 from tests.free_ports import free_port_run
+from tests.harness.disks import LoopDisk
 
 DISK_BYTES = 2 << 30  # sparse
 NOTICE_SECONDS = 60.0

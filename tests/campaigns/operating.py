@@ -4,14 +4,13 @@ Law: each act is finished before the next one begins, as the manual says: the la
 The first node always stays, so clients always have a node to reach.
 """
 
-import dataclasses
 from collections import Counter
 from pathlib import Path
 from random import Random
 
 from tests.campaigns.cluster import Cluster, Place
 from tests.free_ports import free_port_run
-from tests.released.software import TODAY
+from tests.harness.software import TODAY
 
 NODES_MAX = 5
 DOWN_SECONDS_MAX = 3.0
@@ -59,7 +58,7 @@ class Operator:
         name = self._other()
         self._cluster.end(name)
         node = self._cluster.nodes[name]
-        node.place = dataclasses.replace(node.place, port=free_port_run(1))
+        node.move_to(free_port_run(1))
         self._cluster.places = [each.place for each in self._cluster.nodes.values()]
         self._cluster.launch(name)
 

@@ -11,13 +11,10 @@ from pathlib import Path
 
 from mys3d.bench.network import private_namespaces, run_tool
 from mys3d.errors import Unavailable
+from tests.harness.disks import NotHere
 
 TOOLS = ("iptables", "umount", "mkfs.ext4", "losetup", "fsfreeze", "setpriv")
 PACKAGES = "apt-get install iptables e2fsprogs util-linux"
-
-
-class NotHere(Exception):
-    """This machine or this user cannot run the campaign. The text is the reason to skip."""
 
 
 @contextmanager

@@ -19,7 +19,7 @@ from typing import Any
 
 from mys3d.bench.network import run_tool
 from tests.clients.cache import conda
-from tests.system.conftest import eventually
+from tests.harness.waiting import eventually
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "use" / "terraform.md"
 PROGRAMS = {"terraform": "terraform=1.15.5", "tofu": "opentofu=1.11.5"}

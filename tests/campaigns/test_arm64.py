@@ -12,6 +12,7 @@ import pytest
 from mys3d.bench.network import run_tool
 from tests.campaigns.emulated import DEVICES, FLAVOURS, Guest, install_guest, run_on_arm
 from tests.clients.cache import NotInstallable
+from tests.harness.disks import make_image
 
 pytestmark = [pytest.mark.campaign, pytest.mark.parametrize("page_bytes", FLAVOURS)]
 
@@ -57,7 +58,7 @@ def test_data_moves_to_arm64_and_back(guest: Guest, own_world: Path, tmp_path: P
     run_tool("mount", "-t", "tmpfs", "none", "/mnt")  # of the sandbox: both machines mount the disks below it
     disks = [own_world / f"d{number}.image" for number in range(len(DEVICES))]
     for disk in disks:
-        run_tool("mkfs.ext4", "-q", str(disk), "2G")
+        make_image(disk, 2 << 30)
     on_this_machine("x86", "", "0", disks)
     turn = f"python3 -m tests.campaigns.crossing arm x86 3 {' '.join(DEVICES)}"
     script = f"{turn}\n{PYTEST} {' '.join(NEAR_THE_MACHINE)}"

@@ -26,7 +26,8 @@ from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.client import Connection
 from tests.campaigns.cluster import BUCKET, KEY_SETTINGS, KEYS, Cluster
 from tests.campaigns.workload import Plan, Recorder, Workload
-from tests.released.software import TODAY, Node
+from tests.harness.clients import AskedNode
+from tests.harness.software import TODAY
 from tests.simulation.linear import Operation
 
 OBJECTS = 100_000
@@ -117,7 +118,7 @@ class Editor(threading.Thread):
 
 
 def listing(port: int, bucket: str) -> Listing:
-    client = Node("", Path(), port).client(KEYS.access_key, KEYS.secret_key)
+    client = AskedNode("", Path(), port).client(KEYS.access_key, KEYS.secret_key)
     pages = client.get_paginator("list_object_versions").paginate(Bucket=bucket)
     return {
         (each["Key"], each["VersionId"]): (each.get("ETag", "").strip('"'), str(each["LastModified"]))
@@ -154,7 +155,7 @@ class Original:
     workload: Workload
 
 
-def compare(node: Node, original: Original, index: int, taken: Done) -> tuple[int, list[str]]:
+def compare(node: AskedNode, original: Original, index: int, taken: Done) -> tuple[int, list[str]]:
     """Compare a restored cluster with the original. Returns how many objects it has, and what is wrong."""
     kept, others = listing(node.port, KEPT), listing(node.port, BUCKET)
     wanted = {name: facts for name, facts in original.kept.items() if (version_ids.parse(name[1]) or 0) <= index}
@@ -172,12 +173,12 @@ def compare(node: Node, original: Original, index: int, taken: Done) -> tuple[in
     return len(kept) + len(others), problems
 
 
-def restored(cluster: Cluster, place: Path, name: str, folder: Path) -> tuple[Node, Done]:
+def restored(cluster: Cluster, place: Path, name: str, folder: Path) -> tuple[AskedNode, Done]:
     """A new cluster of this backup, which serves."""
-    node = Node(name, folder / f"restored-{name}")
+    node = AskedNode(name, folder / f"restored-{name}")
     words = ("--backup", name, "--data", str(node.data), "--port", str(node.port), "--bind", "127.0.0.1", "--yes")
     done = run(cluster.wait_for, "restore", str(place), *words)
-    node.start(TODAY, **KEY_SETTINGS)
+    node.start(software=TODAY, **KEY_SETTINGS)
     node.wait_until_ready()
     return node, done
 
@@ -189,7 +190,7 @@ def test_a_backup_under_load_holds_one_moment_and_all_of_it(
     count, place = max(100, int(OBJECTS * scale)), data_folder / "backup"
     cluster = loopback_cluster(3)
     port, data = cluster.places[0].port, str(cluster.places[0].data)
-    client = Node("", Path(), port).client(KEYS.access_key, KEYS.secret_key)
+    client = AskedNode("", Path(), port).client(KEYS.access_key, KEYS.secret_key)
     client.create_bucket(Bucket=KEPT)
     client.put_bucket_versioning(Bucket=KEPT, VersioningConfiguration={"Status": "Enabled"})
     began = time.monotonic()

@@ -25,7 +25,7 @@ from tests.campaigns.client import Connection, NoAnswer, NotSent
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.network import Network
 from tests.campaigns.world import places_in
-from tests.released.software import SECOND, TODAY, Missing, released
+from tests.harness.software import SECOND, TODAY, Missing, released
 
 pytestmark = pytest.mark.campaign
 

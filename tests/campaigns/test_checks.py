@@ -2,7 +2,6 @@
 
 import socket
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import md5
@@ -149,9 +148,7 @@ def test_a_node_that_ends_unexpectedly_is_recorded_and_restarted(tmp_path: Path)
     place = Place("n1", "127.0.0.1", 1, tmp_path / "n1", tmp_path / "n1.log", ("sh", "-c", "echo fault; exit 3"))
     cluster = Cluster([place])
     cluster.launch("n1")
-    deadline = time.monotonic() + 30
-    while cluster.nodes["n1"].starts_count < 2 and time.monotonic() < deadline:
-        cluster.wait(0.05)
+    cluster.wait_for(lambda: cluster.nodes["n1"].starts_count >= 2, 30, "it is restarted")
     cluster.stop()
     assert cluster.nodes["n1"].starts_count == 2
     assert "n1 ended with 3" in cluster.crashes[0]

@@ -15,10 +15,10 @@ from typing import TypeVar
 
 import pytest
 
-from tests.campaigns.disks import LoopDisk
 from tests.campaigns.machine import DISK_BYTES, Machine, loop_disk
 from tests.campaigns.trial import Manner, Trial, trial_of
-from tests.released.software import SECOND, TODAY, Missing, released
+from tests.harness.disks import LoopDisk
+from tests.harness.software import SECOND, TODAY, Missing, released
 
 pytestmark = pytest.mark.campaign
 

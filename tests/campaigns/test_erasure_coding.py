@@ -15,9 +15,9 @@ import pytest
 
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.coded import SETTLE_SECONDS, Failure, Fleet
-from tests.campaigns.sandbox import NotHere
 from tests.campaigns.trial import plan_of
 from tests.campaigns.workload import Workload
+from tests.harness.disks import NotHere
 
 pytestmark = pytest.mark.campaign
 

@@ -19,7 +19,7 @@ from tests.campaigns.cluster import HEAL_SECONDS, Place
 from tests.campaigns.machine import DISK_BYTES, Machine, loop_disk, place_on
 from tests.campaigns.trial import Trial, plan_of, trial_of
 from tests.free_ports import free_port_run
-from tests.released.software import eventually
+from tests.harness.waiting import eventually
 
 ASK_SECONDS = 0.2
 Claims = dict[str, int]

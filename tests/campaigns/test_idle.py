@@ -27,7 +27,7 @@ from tests.campaigns.coded import Fleet
 from tests.campaigns.disks import HardDisk
 from tests.campaigns.machine import DISK_BYTES, Machine, hard_disks_of
 from tests.free_ports import free_port_run
-from tests.released.software import eventually
+from tests.harness.waiting import eventually
 
 OBJECTS = 100_000
 LARGE_EVERY = 500  # such an object is erasure-coded

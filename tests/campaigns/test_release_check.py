@@ -14,7 +14,7 @@ import yaml
 
 from tests.campaigns.release_check import GATES, LONG_FORMS, PACKAGES, git, list_parts, main
 from tests.campaigns.runner import ROOT, RULES, interrupt_on_signals, read_campaigns
-from tests.released.software import RELEASES
+from tests.harness.software import RELEASES
 
 # Each part runs the script of its name, if there is one. The scripts are ignored by git.
 TOY_RULES = """\

@@ -12,7 +12,9 @@ import pytest
 from mys3d.admin import calls
 from mys3d.cli.client import call
 from mys3d.messages.wire import to_plain
-from tests.system.conftest import DevCluster, eventually, free_port_run, start_dev
+from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
+from tests.system.conftest import DevCluster, start_dev
 
 VERSIONS = 4000
 

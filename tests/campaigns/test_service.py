@@ -16,10 +16,10 @@ from typing import Any
 import pytest
 
 from tests.campaigns.container import Container, System, container, install_system
-from tests.campaigns.sandbox import NotHere
 from tests.clients.cache import NotInstallable
+from tests.harness.disks import NotHere
+from tests.harness.waiting import eventually
 from tests.outside.stores import Store
-from tests.released.software import eventually
 from tests.system.pages import blocks_of
 
 pytestmark = pytest.mark.campaign

@@ -21,10 +21,10 @@ import pytest
 from tests.campaigns.client import Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.network import Network
-from tests.campaigns.sandbox import NotHere
 from tests.campaigns.wan import Wan, wan
 from tests.campaigns.world import places_in
-from tests.released.software import FIRST, SECOND, Missing, Release, released
+from tests.harness.disks import NotHere
+from tests.harness.software import FIRST, SECOND, Missing, Release, released
 
 pytestmark = [pytest.mark.campaign, pytest.mark.skipif(not shutil.which("aws"), reason="needs the AWS CLI")]
 

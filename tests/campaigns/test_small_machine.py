@@ -18,9 +18,8 @@ from random import Random
 import pytest
 
 from tests.campaigns.control_groups import Group, control_group
-from tests.campaigns.disks import LoopDisk
-from tests.campaigns.sandbox import NotHere
-from tests.released.software import eventually
+from tests.harness.disks import LoopDisk, NotHere
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.campaign
 

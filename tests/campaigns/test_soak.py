@@ -15,7 +15,7 @@ from statistics import linear_regression, median
 import pytest
 
 from tests.campaigns.checks import Verdict, judge, sweep
-from tests.campaigns.cluster import Cluster, Node
+from tests.campaigns.cluster import Cluster, Member
 from tests.campaigns.workload import Plan, Workload
 
 SECONDS = 600.0
@@ -42,7 +42,7 @@ class Sample:
     blobs_mib: float
 
 
-def sample(node: Node, began: float) -> Sample:
+def sample(node: Member, began: float) -> Sample:
     process, data = Path(f"/proc/{node.pid}"), node.place.data
     fields = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
     links = [link for entry in (process / "fd").iterdir() if (link := target(entry)) is not None]

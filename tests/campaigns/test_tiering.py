@@ -10,10 +10,10 @@ import pytest
 
 from tests.campaigns.client import Connection
 from tests.campaigns.cluster import BUCKET, HEAL_SECONDS, KEYS
-from tests.campaigns.disks import LoopDisk
 from tests.campaigns.machine import DISK_BYTES, Machine
 from tests.campaigns.workload import NOISE
 from tests.duties.window import HOUR, window_text
+from tests.harness.disks import LoopDisk
 
 pytestmark = pytest.mark.campaign
 

@@ -17,11 +17,11 @@ import pytest
 from tests.campaigns.checks import Verdict, judge, longest_gap, percentile, sweep
 from tests.campaigns.client import Answer, Connection
 from tests.campaigns.cluster import BUCKET, KEYS, START_SECONDS, Cluster, Place
-from tests.campaigns.sandbox import NotHere
 from tests.campaigns.wan import wan
 from tests.campaigns.workload import MIXED, Plan, Workload
 from tests.campaigns.world import build
 from tests.free_ports import free_port_run
+from tests.harness.disks import NotHere
 
 MACHINES, WITNESS = ("n1", "n2"), "n3"
 PAUSE_SECONDS_MAX = 4.0  # after a kill

@@ -12,9 +12,9 @@ from random import Random
 from typing import Literal
 
 from tests.campaigns.checks import Verdict, judge, longest_gap, sweep
-from tests.campaigns.disks import LoopDisk
 from tests.campaigns.machine import NOTICE_SECONDS, Machine, names
 from tests.campaigns.workload import MIXED, Plan, Workload
+from tests.harness.disks import LoopDisk
 
 Manner = Literal["EIO", "unmounted", "deleted", "frozen"]
 

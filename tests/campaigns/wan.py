@@ -12,7 +12,7 @@ from contextlib import closing, contextmanager
 from mys3d.bench.network import Limit, Switch, run_tool
 from mys3d.errors import Unavailable
 from tests.campaigns.network import Network
-from tests.campaigns.sandbox import NotHere
+from tests.harness.disks import NotHere
 
 DEVICE = "wan0"
 BURST_BYTES = 16 << 10

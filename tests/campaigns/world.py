@@ -8,8 +8,8 @@ from pathlib import Path
 
 from mys3d.bench.network import inside
 from tests.campaigns.cluster import Cluster, Place
-from tests.campaigns.disks import LoopDisk
 from tests.campaigns.network import Network
+from tests.harness.disks import LoopDisk
 
 S3_PORT = 9000
 

@@ -23,6 +23,7 @@ from mys3d.registry.outcomes import Applied
 from tests.consensus import hand as hand_driven
 from tests.consensus import mirrored
 from tests.consensus.disks import Pending, Rows, SimulatedDisk
+from tests.harness import waiting
 from tests.world import FakeClock, FakeEntropy
 
 CLUSTER = b"c" * 16
@@ -229,12 +230,7 @@ class Cluster:
         return await self.until(lambda: next((n for n in self.nodes.values() if n.status().is_leader), None))
 
     async def until(self, condition, seconds=20):
-        with trio.fail_after(seconds):
-            while True:
-                found = condition()
-                if found:
-                    return found
-                await trio.sleep(0.01)
+        return await waiting.until(condition, seconds, pause=0.01)
 
     async def agree(self):
         """Wait until every node has applied everything, then return the one state they hold."""

@@ -15,7 +15,8 @@ from mys3d import __version__
 from tests.clients.cache import python_with
 from tests.distribution.version import ROOT
 from tests.free_ports import free_port_run
-from tests.system.conftest import DevCluster, clean_environment, start_dev
+from tests.harness.software import Software, clean_environment
+from tests.system.conftest import DevCluster, start_dev
 
 INSTALLERS: Final = ("pip", "pipx", "uv")
 _UV: Final = "uv==0.13.15"
@@ -115,8 +116,10 @@ def check_cluster(installation: Installation) -> None:
     assert installation.run(installation.program, "--version") == f"mys3d {__version__}\n"
     location = installation.run(installation.venv / "bin" / "python", "-c", "import mys3d; print(mys3d.__file__)")
     assert Path(location).is_relative_to(installation.venv)
-    launcher = ["env", "-C", str(installation.home), "-u", "PYTHONPATH", str(installation.program)]
-    cluster = start_dev(installation.home / "data", free_port_run(), program=launcher, PYTHONDONTWRITEBYTECODE="")
+    program = "env", "-C", str(installation.home), "-u", "PYTHONPATH", str(installation.program)
+    cluster = start_dev(
+        installation.home / "data", free_port_run(), software=Software(installation.home, program=program)
+    )
     try:
         _check_console(cluster)
         _check_copy(cluster, installation.home)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.system.conftest import eventually
+from tests.harness.waiting import eventually
 
 
 @contextmanager

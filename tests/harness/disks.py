@@ -1,20 +1,26 @@
 """Build a file system in a file, and mount it over a loop device. Mounting needs root.
 
-Invariant: a mount never gives back the file system of an earlier mount that the kernel still holds.
+Invariant: a mount never gives back the file system of an earlier mount that the kernel still holds. A frozen
+file system is thawed however this process ends.
 """
 
+import ctypes
 import fcntl
 import os
+import shutil
 import struct
 import subprocess
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from random import Random
 from typing import Final
 
 from tests.harness.waiting import NotInTime, eventually
 
 SHUTDOWN: Final = 0x8004587D  # EXT4_IOC_SHUTDOWN
 WITHOUT_FLUSHING: Final = 2
+SYNC_FILE_RANGE_WRITE: Final = 2
 RELEASE_SECONDS: Final = 30.0
 LINGER_SECONDS: Final = 10.0
 
@@ -86,17 +92,73 @@ class LoopDisk:
 
     def fail(self) -> None:
         """Lose what was not written yet, and answer further calls with EIO. Only ext4 and XFS can."""
-        descriptor = os.open(self.folder, os.O_RDONLY)
-        try:
-            fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
-        finally:
-            os.close(descriptor)
+        shut_down(self.folder)
 
     def cut_power(self) -> None:
         """Lose what was not written yet. Kill the processes first, because a sync in flight may return 0."""
         self.fail()
         self.unmount()
         self.mount()
+
+    def erase(self) -> None:
+        """Delete all files, as `rm -rf` does."""
+        for path in self.folder.iterdir():
+            if path.is_dir():
+                shutil.rmtree(path, ignore_errors=True)  # a running node may add or remove a file meanwhile
+            else:
+                path.unlink(missing_ok=True)
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Every write to it hangs, and no signal ends the process that waits."""
+        script = 'fsfreeze --freeze "$0" && echo && read line; fsfreeze --unfreeze "$0"'
+        pipe = subprocess.PIPE
+        with subprocess.Popen(
+            ["sh", "-c", script, str(self.folder)], stdin=pipe, stdout=pipe, start_new_session=True
+        ) as guard:
+            assert guard.stdout is not None
+            assert guard.stdout.readline(), f"{self.folder} cannot be frozen"
+            yield
+
+    def write_back(self) -> None:
+        """Write what the kernel has left dirty."""
+        _run("sync", "--file-system", self.folder)
+
+    def write_back_some(self, dice: Random, share: float = 0.5) -> None:
+        """Let random ranges of a share of its files reach the disk early: a kernel writes in any order."""
+        for path in sorted(self.folder.rglob("*")):
+            if not path.is_file() or dice.random() >= share:
+                continue
+            try:
+                descriptor = os.open(path, os.O_RDONLY)
+            except FileNotFoundError:  # the node has just removed it
+                continue
+            size = max(1, os.fstat(descriptor).st_size)
+            for _ in range(dice.randrange(1, 4)):
+                start = dice.randrange(size)
+                _sync_file_range(descriptor, start, dice.randrange(1, 1 << 20))
+            os.close(descriptor)
+
+    @property
+    def device(self) -> str:
+        """major:minor, for the block throttle."""
+        number = self.folder.stat().st_dev
+        return f"{os.major(number)}:{os.minor(number)}"
+
+
+def shut_down(folder: Path) -> None:
+    """Shut the file system of `folder` down without flushing anything."""
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
+    finally:
+        os.close(descriptor)
+
+
+def _sync_file_range(descriptor: int, start: int, length: int) -> None:
+    libc = ctypes.CDLL(None, use_errno=True)
+    offset = ctypes.c_int64
+    libc.sync_file_range(descriptor, offset(start), offset(length), ctypes.c_uint(SYNC_FILE_RANGE_WRITE))
 
 
 def _run(*words: object) -> str:

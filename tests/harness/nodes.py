@@ -5,13 +5,14 @@ still ends with this process.
 """
 
 import http.client
+import json
 import shutil
 import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final, Self
 
 from tests.harness.software import TODAY, Software
 from tests.harness.waiting import eventually
@@ -57,8 +58,12 @@ class Node:
         assert self.process is not None, f"{self.name} was not started"
         return self.process.pid
 
-    def start(self, *options: str, token: str | None = None, **settings: str) -> None:
-        """Launch `server` if it has disks, else `start`, or `join` with a token. It does not wait."""
+    def start(self, *options: str, token: str | None = None, software: Software | None = None, **settings: str) -> None:
+        """Launch `server` if it has disks, else `start`, or `join` with a token. It does not wait.
+
+        `software` replaces its software for this and later runs.
+        """
+        self.software = software or self.software
         flags = {"name": self.name, "zone": self.zone or self.name, "port": str(self.port)}
         flags |= {"bind": self.host, "advertise": self.host}
         if self.disks and "--rejoin" not in options:
@@ -69,6 +74,20 @@ class Node:
             words = [*(["start"] if token is None else ["join", token]), "--data", self.data]
             words += [word for flag, value in flags.items() for word in (f"--{flag}", value)]
         self.launch(*words, *options, TIED_TO_PIPE, **settings)
+
+    def start_dev(self, nodes_count: int, seconds: float = START_SECONDS, **settings: str) -> dict[str, Any]:
+        """Launch `mys3d dev`, wait until all its nodes serve, and return what its ready file says."""
+        ready = self.data.with_name(f"{self.data.name}.ready.json")
+        ready.unlink(missing_ok=True)
+        words = "dev", "--nodes", nodes_count, "--data", self.data, "--port", self.port, "--ready-file", ready
+        self.launch(*words, TIED_TO_PIPE, **settings)
+        try:
+            self._wait_for(ready.exists, seconds, "every node of mys3d dev serves")
+        except AssertionError:
+            self.interrupt()
+            raise
+        facts: dict[str, Any] = json.loads(ready.read_text())
+        return facts
 
     def launch(self, *words: object, given: str = "", cwd: Path | None = None, **settings: str) -> None:
         """Launch exactly this command, with `given` on its standard input. It does not wait."""
@@ -110,11 +129,7 @@ class Node:
             connection.close()
 
     def wait_until_ready(self, seconds: float = START_SECONDS) -> None:
-        def is_ready() -> bool:
-            assert self.is_running, f"{self.name} has ended:\n{self.log_tail()}"
-            return self.is_ready()
-
-        eventually(is_ready, seconds, f"{self.name} is ready", 0.1, explain=self.log_tail)
+        self._wait_for(self.is_ready, seconds, f"{self.name} is ready")
 
     def wait_until_logged(self, words: str, seconds: float = START_SECONDS) -> str:
         """Wait until this run has printed `words`, and return all that it has printed."""
@@ -154,10 +169,31 @@ class Node:
         self.send(signal.SIGTERM)
         assert self.ended() == 0, f"{self.name} ended badly:\n{self.log_tail()}"
 
+    def interrupt(self, seconds: float = 30) -> None:
+        """End it as Ctrl-C does. Raises TimeoutExpired if it had to be killed."""
+        self.send(signal.SIGINT)
+        try:
+            self.ended(seconds)
+        finally:
+            self.kill()
+
     def kill(self) -> None:
         if self.process is not None:
             self.send(signal.SIGKILL)
             self.ended()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.kill()
+
+    def _wait_for(self, statement: Callable[[], bool], seconds: float, what: str) -> None:
+        def is_true() -> bool:
+            assert self.is_running, f"{self.name} has ended:\n{self.log_tail()}"
+            return statement()
+
+        eventually(is_true, seconds, what, explain=self.log_tail)
 
     def _close_input(self) -> None:
         if self.process is not None and self.process.stdin is not None:

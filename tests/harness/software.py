@@ -57,9 +57,10 @@ class Software:
 
     root: Path
     release: Release | None = None  # None: the software of this checkout
+    program: tuple[str, ...] = (sys.executable, "-m", "mys3d")
 
     def words(self, *words: object) -> list[str]:
-        return [sys.executable, "-m", "mys3d", *map(str, words)]
+        return [*self.program, *map(str, words)]
 
     def environment(self, **settings: str) -> dict[str, str]:
         """A clean environment in which neither the working directory nor an installed package comes first."""

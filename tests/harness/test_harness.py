@@ -35,6 +35,17 @@ async def test_a_wait_on_trio_looks_once_more_after_its_deadline(autojump_clock:
         await until(lambda: False, 10, "never", 1)
 
 
+async def test_a_wait_awaits_an_async_statement_and_ends_one_that_hangs(autojump_clock: object) -> None:
+    async def next_value() -> object:
+        await trio.sleep(1)
+        return next(values)
+
+    values = iter([None, "found"])
+    assert await until(next_value) == "found"
+    with pytest.raises(NotInTime, match="not within 10 s: sleep_forever"):
+        await until(trio.sleep_forever, 10)
+
+
 def test_no_variable_of_the_caller_configures_the_software(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MYS3D_PORT", "1")
     monkeypatch.setenv("PYTHONPATH", "/elsewhere")

@@ -4,8 +4,9 @@ Invariant: a wait fails only after a look that began past its deadline, so a bus
 one look.
 """
 
+import inspect
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 import trio
@@ -40,12 +41,22 @@ def eventually(
         sleep(pause)
 
 
-async def until(statement: Callable[[], T], seconds: float = 30.0, what: str = "", pause: float = 0.005) -> T:
-    """`eventually` on trio's clock, which may be virtual. `what` defaults to the name of the statement."""
+async def until(
+    statement: Callable[[], T | Awaitable[T]], seconds: float = 30.0, what: str = "", pause: float = 0.005
+) -> T:
+    """`eventually` on trio's clock, which may be virtual. `what` defaults to the name of the statement.
+
+    An async statement may hang, so the deadline cancels it.
+    """
     deadline = trio.current_time() + seconds
     while True:
         is_late = trio.current_time() >= deadline
-        if value := statement():
+        value = statement()
+        if inspect.iscoroutine(value):
+            looking, value = value, None
+            with trio.move_on_at(deadline):
+                value = await looking
+        if value:
             return value
         if is_late:
             raise NotInTime(f"not within {seconds:g} s: {what or getattr(statement, '__qualname__', statement)}")

@@ -11,7 +11,6 @@ import re
 import shlex
 import signal
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from itertools import pairwise
 from pathlib import Path
@@ -26,7 +25,7 @@ from tests.distribution.engines import Engine
 from tests.distribution.servers import serving
 from tests.distribution.version import ROOT
 from tests.free_ports import free_port_run
-from tests.system.conftest import eventually
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.campaign
 
@@ -78,14 +77,16 @@ class Container:
         checks += [
             ["curl", "-f", f"http://localhost:9000/minio/health/{kind}"] for kind in ("live", "ready", "cluster")
         ]
-        deadline = time.monotonic() + START_SECONDS
-        while checks:
-            found = self.run(*checks[0])
-            if found.returncode == 0:
+
+        def have_passed() -> bool:
+            while checks and self.run(*checks[0]).returncode == 0:
                 checks.pop(0)
-            else:
-                assert time.monotonic() < deadline, f"{checks[0]}: {found.stderr}\n{self.log.read_text()}"
-                time.sleep(0.2)
+            return not checks
+
+        def explain() -> str:
+            return f"{checks[0]}: {self.run(*checks[0]).stderr}\n{self.log.read_text()}"
+
+        eventually(have_passed, START_SECONDS, "every check passes", 0.2, explain=explain)
 
     def wait_for_status(self) -> None:
         """A node serves before its first check of the replicas has ended, and until then `mys3d status` fails."""
@@ -216,10 +217,13 @@ def test_a_second_node_joins_as_in_our_compose_file(container: Callable[..., Con
     assert written.returncode == 0, written.stderr
     second = container({open_place: "/tokens"}, MYS3D_TOKEN_FILE="/tokens/n2", MYS3D_PORT="9010", MYS3D_NAME="n2")
     second.start(beside=first)
-    deadline = time.monotonic() + START_SECONDS
-    while "n2" not in first.run("mys3d", "status").stdout:
-        assert time.monotonic() < deadline, second.log.read_text()
-        time.sleep(0.2)
+    eventually(
+        lambda: "n2" in first.run("mys3d", "status").stdout,
+        START_SECONDS,
+        "n2 joins",
+        0.2,
+        explain=second.log.read_text,
+    )
 
 
 def printed_commands(page: Path, start: str) -> list[list[str]]:

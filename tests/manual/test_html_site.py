@@ -133,7 +133,7 @@ def test_the_search_leads_to_the_right_page_without_other_hosts(address: str, tm
     from selenium.webdriver import ActionChains
 
     from tests.browser.driving import start_chromium
-    from tests.system.conftest import eventually
+    from tests.harness.waiting import eventually
 
     def search(word: str) -> str:
         driver.get(address)

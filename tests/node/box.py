@@ -2,9 +2,10 @@
 
 import http.client
 import shutil
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import trio
@@ -20,6 +21,7 @@ from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.ownership.survey import survey_for
 from mys3d.node.world import MachineClock, MachineEntropy
+from tests.harness import waiting
 
 
 class Box:
@@ -108,7 +110,4 @@ class Box:
             connection.close()
 
 
-async def until(is_true: Callable[[], object]) -> None:
-    with trio.fail_after(30):
-        while not is_true():  # noqa: ASYNC110 # files and reports announce no change
-            await trio.sleep(0.01)
+until = partial(waiting.until, seconds=30, pause=0.01)

@@ -36,6 +36,7 @@ from mys3d.node.running import files_can_be_opened, is_lack_of_files, log_remark
 from mys3d.node.world import MachineClock
 from mys3d.registry import keys, queries
 from mys3d.registry.levels import LEVEL
+from tests.harness.waiting import until
 
 Build = Callable[..., NodeConfig]
 
@@ -94,13 +95,13 @@ async def started(nursery: trio.Nursery, config: NodeConfig) -> Life:
 
 async def status_when(config: NodeConfig, is_so: Callable[[Any], bool]) -> Any:
     """The status of a node, once it is as the test expects."""
-    with trio.fail_after(30):
-        while True:
-            status, body = await trio.to_thread.run_sync(ask, config, "GET", "/_mys3d/api/v1/status")
-            assert status == 200
-            if is_so(body):
-                return body
-            await trio.sleep(0.05)
+
+    async def expected_status() -> Any:
+        status, body = await trio.to_thread.run_sync(ask, config, "GET", "/_mys3d/api/v1/status")
+        assert status == 200
+        return is_so(body) and body
+
+    return await until(expected_status, 30, pause=0.05)
 
 
 async def test_a_node_is_found_while_it_serves_and_gone_after_it(config_of: Build, nursery: trio.Nursery) -> None:
@@ -367,15 +368,15 @@ async def test_a_node_whose_rows_found_too_many_files_open_opens_them_again(
 
 async def status_when_up(config: NodeConfig, has_restarted: Callable[[], bool]) -> None:
     """Wait until a node that restarts within its process is healthy again."""
-    with trio.fail_after(30):
-        while True:
-            try:
-                status, body = await trio.to_thread.run_sync(ask, config, "GET", "/_mys3d/api/v1/status")
-            except OSError:
-                status, body = 0, {}
-            if has_restarted() and status == 200 and body["health"] == "healthy":
-                return
-            await trio.sleep(0.05)
+
+    async def is_up() -> bool:
+        try:
+            status, body = await trio.to_thread.run_sync(ask, config, "GET", "/_mys3d/api/v1/status")
+        except OSError:
+            return False
+        return has_restarted() and status == 200 and body["health"] == "healthy"
+
+    await until(is_up, 30, pause=0.05)
 
 
 async def test_a_registry_damaged_again_and_again_stops_the_node_with_advice(

@@ -17,8 +17,9 @@ from botocore.exceptions import ClientError
 from click.testing import CliRunner, Result
 
 from mys3d.cli.root import root
+from tests.harness.clients import AskedNode
+from tests.harness.software import TODAY, Software
 from tests.outside.stores import Store
-from tests.released.software import TODAY, Node, Software
 
 ACCESS_KEY, SECRET_KEY = "ROOTKEY", "root-secret-key"
 KEYS: Final = {"MYS3D_ACCESS_KEY": ACCESS_KEY, "MYS3D_SECRET_KEY": SECRET_KEY}
@@ -40,21 +41,21 @@ def mys3d(*words: object, code: int = 0, **variables: str) -> Result:
 
 
 @contextmanager
-def serving(data: Path, software: Software = TODAY, token: str | None = None, **settings: str) -> Iterator[Node]:
-    node = Node(data.name, data)
+def serving(data: Path, software: Software = TODAY, token: str | None = None, **settings: str) -> Iterator[AskedNode]:
+    node = AskedNode(data.name, data)
     try:
-        node.start(software, token=token, **KEYS, **settings)
+        node.start(software=software, token=token, **KEYS, **settings)
         node.wait_until_ready()
         yield node
     finally:
         node.kill()
 
 
-def client_of(node: Node) -> Any:
+def client_of(node: AskedNode) -> Any:
     return node.client(ACCESS_KEY, SECRET_KEY)
 
 
-def fill(node: Node, count: int = 24, seed: int = 1) -> Objects:
+def fill(node: AskedNode, count: int = 24, seed: int = 1) -> Objects:
     """Random bodies of 100 B to 40 KB in a new versioned bucket; some keys have two versions."""
     client, draw, objects = client_of(node), Random(seed), Objects()
     client.create_bucket(Bucket=BUCKET)
@@ -65,7 +66,7 @@ def fill(node: Node, count: int = 24, seed: int = 1) -> Objects:
     return objects
 
 
-def readable(node: Node, objects: Objects) -> Objects:
+def readable(node: AskedNode, objects: Objects) -> Objects:
     """Those of the objects that the node returns, as it returns them."""
     client, bodies = client_of(node), Objects()
     for key, version in objects:

@@ -4,7 +4,6 @@ import os
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Callable
 from contextlib import ExitStack, aclosing
 from pathlib import Path
@@ -18,6 +17,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.events import Message
 from mys3d.model.targets import FORMS, Kind, Target
 from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
 from tests.registry.test_targets import HOOK
 
 HOST = "127.0.0.1"
@@ -47,10 +47,13 @@ class Site:
         running = self.ending.enter_context(ExitStack())
         running.callback(process.wait)
         running.callback(os.killpg, process.pid, signal.SIGKILL)
-        deadline = time.monotonic() + 180
-        while not all(map(is_open, ports)):
-            assert process.poll() is None and time.monotonic() < deadline
-            time.sleep(0.1)
+
+        def listens() -> bool:
+            is_listening = all(map(is_open, ports))
+            assert is_listening or process.poll() is None, f"{command} has ended"
+            return is_listening
+
+        eventually(listens, 180, f"{command} listens", 0.1)
         return running.close
 
     def target(self, kind: Kind, options: dict[str, str]) -> Target:

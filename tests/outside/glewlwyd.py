@@ -20,7 +20,7 @@ from jwt.algorithms import RSAAlgorithm
 from mys3d.cli.bench.targets import guarded
 from tests.clients.cache import debian_tree
 from tests.free_ports import free_port_run
-from tests.released.software import eventually
+from tests.harness.waiting import eventually
 from tests.web.certificates import write_pair
 
 CLIENT_SECRET: Final = "secret-of-the-client"

@@ -24,7 +24,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from mys3d.cli.bench.targets import guarded
 from tests.clients.cache import conda
 from tests.free_ports import free_port_run
-from tests.released.software import eventually
+from tests.harness.waiting import eventually
 
 VERSION: Final = "1.34.3"
 ETCD: Final = "etcd=3.4.16"

@@ -11,7 +11,8 @@ from botocore import UNSIGNED
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from tests.released.software import TODAY, Node, Software
+from tests.harness.clients import AskedNode
+from tests.harness.software import TODAY, Software
 
 KEYS: Final = ("outside-root", "outside-root-secret")
 ACCOUNT: Final = "arn:aws:iam::000000000000"
@@ -19,12 +20,14 @@ _ROOT: Final = {"MYS3D_ACCESS_KEY": KEYS[0], "MYS3D_SECRET_KEY": KEYS[1]}
 
 
 @contextmanager
-def cluster(folder: Path, *settings: dict[str, str], software: Software = TODAY) -> Iterator[list[Node]]:
+def cluster(folder: Path, *settings: dict[str, str], software: Software = TODAY) -> Iterator[list[AskedNode]]:
     """One node for each of `settings`."""
-    nodes = [Node(f"n{number + 1}", folder / f"n{number + 1}") for number in range(len(settings))]
+    nodes = [AskedNode(f"n{number + 1}", folder / f"n{number + 1}") for number in range(len(settings))]
     try:
         for node, own in zip(nodes, settings, strict=True):
-            node.start(software, token=None if node is nodes[0] else nodes[0].say("token").strip(), **_ROOT, **own)
+            node.start(
+                software=software, token=None if node is nodes[0] else nodes[0].say("token").strip(), **_ROOT, **own
+            )
             node.wait_until_ready()
         yield nodes
     finally:
@@ -32,22 +35,22 @@ def cluster(folder: Path, *settings: dict[str, str], software: Software = TODAY)
             node.kill()
 
 
-def restart(nodes: list[Node], settings: dict[str, str]) -> None:
+def restart(nodes: list[AskedNode], settings: dict[str, str]) -> None:
     """All of them at once, with the present software."""
     for node in nodes:
         node.stop()
     for node in nodes:
-        node.start(TODAY, **_ROOT, **settings)
+        node.start(software=TODAY, **_ROOT, **settings)
     for node in nodes:
         node.wait_until_ready()
 
 
-def warnings(node: Node, kind: str) -> dict[str, dict[str, Any]]:
+def warnings(node: AskedNode, kind: str) -> dict[str, dict[str, Any]]:
     """What `mys3d status` shows of one kind, by subject."""
     return {each["subject"]: each for each in node.status()["problems"] if each["kind"] == kind}
 
 
-def create_role(node: Node, name: str, issuer: str, **operators: dict[str, Any]) -> str:
+def create_role(node: AskedNode, name: str, issuer: str, **operators: dict[str, Any]) -> str:
     """A role with full access to S3 that trusts a provider. `operators` have claims as their keys. Returns its ARN."""
     provider, iam = issuer.partition("://")[2], node.client(*KEYS, service="iam")
     statement = {
@@ -64,7 +67,7 @@ def create_role(node: Node, name: str, issuer: str, **operators: dict[str, Any])
     return str(role["Role"]["Arn"])
 
 
-def assume(node: Node, role: str, token: str) -> str:
+def assume(node: AskedNode, role: str, token: str) -> str:
     """The error code of one AssumeRoleWithWebIdentity without retries, or "OK"."""
     config = Config(signature_version=UNSIGNED, retries={"total_max_attempts": 1})
     sts = boto3.client("sts", endpoint_url=node.s3, region_name="us-east-1", config=config)

@@ -14,9 +14,10 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from tests.harness.software import ROOT
+from tests.harness.waiting import eventually
 from tests.outside.kubelet import Kubelet, RunningPod
 from tests.outside.kubernetes import ApiError, ControlPlane
-from tests.released.software import ROOT, eventually
 
 CHART: Final = ROOT / "docker" / "helm" / "mys3d"
 ACCESS_KEY, SECRET_KEY, BUCKET = "root-key", "root-secret-key", "photos"

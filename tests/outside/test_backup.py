@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
+from tests.harness.clients import AskedNode
+from tests.harness.waiting import eventually
 from tests.outside.backups import (
     BUCKET,
     Destination,
@@ -27,7 +29,6 @@ from tests.outside.backups import (
     serving,
 )
 from tests.outside.stores import PACKAGES, Store, running
-from tests.released.software import Node, eventually
 
 pytestmark = pytest.mark.campaign
 
@@ -36,7 +37,7 @@ DAMAGES = ("flip", "truncate", "delete")
 
 @dataclass
 class Source:
-    node: Node
+    node: AskedNode
     objects: Objects
 
     @property

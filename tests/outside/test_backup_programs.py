@@ -30,8 +30,9 @@ from botocore.exceptions import ClientError
 from tests.clients.cache import debian, go_program
 from tests.clients.programs import contents, some_files
 from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
 from tests.outside.stores import Store
-from tests.system.conftest import DevCluster, eventually, start_dev
+from tests.system.conftest import DevCluster, start_dev
 from tests.system.pages import blocks_of, commands_of, environment_for, run, run_shell
 from tests.web.certificates import write_pair
 

@@ -22,8 +22,11 @@ import urllib3
 from mys3d.cli.nodes import read_node
 from mys3d.node.backup_processes import PROGRAM
 from tests.free_ports import free_port_run
+from tests.harness.nodes import TIED_TO_PIPE, Node
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
 from tests.outside import stores
-from tests.system.conftest import DevCluster, clean_environment, eventually, run_mys3d, s3_client, start_dev
+from tests.system.conftest import DevCluster, run_mys3d, s3_client, start_dev
 from tests.system.test_backup import picture
 from tests.system.test_encryption import files_with
 
@@ -231,12 +234,9 @@ def restore(site: Site, data: Path, source: object, name: str, keys: dict[str, s
     facts, port = site.cluster.facts, free_port_run(1)
     root = {"MYS3D_ACCESS_KEY": facts["access_key"], "MYS3D_SECRET_KEY": facts["secret_key"]}
     mys3d("restore", source, "--data", data, "--port", port, "--bind", "127.0.0.1", "--yes", **keys, **root)
-    program, log = [sys.executable, "-m", "mys3d", "start", "--data", data, "--until-stdin-closes"], data / "log"
-    with (
-        log.open("wb") as sink,
-        subprocess.Popen(program, env=clean_environment(), stdin=subprocess.PIPE, stdout=sink, stderr=sink),
-    ):
-        site.wait(f"the cluster from {name} serves", lambda: "serves S3" in log.read_text())
+    with Node(name, data, port) as node:
+        node.launch("start", "--data", data, TIED_TO_PIPE)
+        site.wait(f"the cluster from {name} serves", lambda: "serves S3" in node.output())
         assert picture(s3_client(f"http://127.0.0.1:{port}", *root.values())) == expected
         status = json.loads(mys3d("status", "--json", "--data", data))
         assert [(each["state"], each["last"]) for each in status["backups"]] == [("paused", None)] * 2

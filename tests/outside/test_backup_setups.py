@@ -19,8 +19,10 @@ from mys3d.registry import keys
 from tests.campaigns.cluster import KEY_SETTINGS, START_SECONDS, Cluster, Place
 from tests.campaigns.test_witness import WITNESS, ask, form
 from tests.free_ports import free_port_run
+from tests.harness.clients import AskedNode
+from tests.harness.software import SECOND, TODAY, Software, released
+from tests.harness.waiting import eventually
 from tests.outside.backups import BUCKET, Destination, client_of, fill, flipped, mys3d, readable, serving
-from tests.released.software import SECOND, TODAY, Node, Software, eventually, released
 from tests.system.conftest import loop_disk
 
 __all__ = ["loop_disk"]
@@ -33,7 +35,7 @@ def second(tmp_path_factory: pytest.TempPathFactory) -> Software:
     return released(SECOND, tmp_path_factory.mktemp("release"))
 
 
-def is_healthy(node: Node, nodes_count: int = 1) -> bool:
+def is_healthy(node: AskedNode, nodes_count: int = 1) -> bool:
     status = node.status()
     return status["health"] == "healthy" and sum(each["role"] != "learner" for each in status["nodes"]) == nodes_count
 

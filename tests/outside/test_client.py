@@ -3,7 +3,6 @@
 import base64
 import hashlib
 import os
-import time
 from contextlib import aclosing
 
 import boto3
@@ -21,6 +20,7 @@ from mys3d.web.client import HttpClient
 from tests.bench.tiny_store import certificate, tiny_store
 from tests.clients.cache import debian
 from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
 from tests.outside.stores import PACKAGES, running
 from tests.proxies.programs import running as running_program
 
@@ -102,10 +102,7 @@ def tinyproxy(tmp_path, monkeypatch):
     monkeypatch.setenv("no_proxy", "")
     monkeypatch.setenv("BACKUP_KEYS", "A:S")
     with running_program([str(debian("tinyproxy-bin", "tinyproxy")), "-d", "-c", str(tmp_path / "proxy.conf")], log):
-        deadline = time.monotonic() + 60
-        while not answers(port):
-            assert time.monotonic() < deadline, log.read_text()
-            time.sleep(0.05)
+        eventually(lambda: answers(port), 60, "the proxy answers", explain=log.read_text)
         yield f"127.0.0.1:{port}", log
 
 

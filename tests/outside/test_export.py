@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.free_ports import free_port_run
+from tests.harness.software import TODAY, clean_environment
 from tests.outside import stores, vault
-from tests.released.software import TODAY
-from tests.system.conftest import clean_environment, free_port_run, start_dev
+from tests.system.conftest import start_dev
 from tests.system.test_export import check, export, exported, fill
 
 pytestmark = pytest.mark.campaign

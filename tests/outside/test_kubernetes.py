@@ -20,13 +20,14 @@ import pytest
 
 from mys3d import __version__
 from mys3d.cli.kubernetes.commands import ZONE_LABEL
-from tests.campaigns.sandbox import NotHere, sandbox
+from tests.campaigns.sandbox import sandbox
 from tests.clients.cache import conda
+from tests.harness.disks import NotHere
+from tests.harness.software import ROOT, SECOND, unpack
 from tests.outside import kubelet, kubernetes
 from tests.outside.containers import GATEWAY, Image, create_bridge
 from tests.outside.kubelet import Stop
 from tests.outside.release import CHART, NAME, Release
-from tests.released.software import ROOT, SECOND, unpack
 from tests.web.certificates import write_pair
 
 pytestmark = pytest.mark.campaign

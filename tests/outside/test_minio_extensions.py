@@ -14,9 +14,9 @@ from mys3d.objects.decompressing import zstd
 from mys3d.s3.extensions import AUTO_EXTRACT, without_effect
 from tests.archives import EXTRACT, archive, described, entry
 from tests.clients.cache import go_built, python_with
+from tests.harness.software import clean_environment
 from tests.outside import test_minio_habits
 from tests.outside.test_minio_habits import ROOT, Server
-from tests.system.conftest import clean_environment
 
 pytestmark = pytest.mark.campaign
 

@@ -38,8 +38,10 @@ from mys3d.cli.bench.launch import is_ok
 from tests.clients.cache import conda
 from tests.clients.mc import VERSION as MC_VERSION
 from tests.free_ports import free_port_run
+from tests.harness.nodes import START_SECONDS
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
 from tests.outside.stores import PACKAGES
-from tests.system.conftest import START_SECONDS, clean_environment, eventually
 
 pytestmark = pytest.mark.campaign
 

@@ -20,11 +20,12 @@ from botocore.credentials import Credentials
 from mys3d.policy.minio import translate_bucket
 from tests.clients import mc
 from tests.clients.cache import conda
+from tests.harness.software import SECOND, TODAY, released
+from tests.harness.waiting import eventually
 from tests.outside import nodes, stores
 from tests.outside.policy_cases import Case, random_case
 from tests.outside.policy_requests import GROUP, KINDS, SERVICE_ACCOUNT, TAGS, USER, Ask, Server
 from tests.policy.from_minio import EVERYTHING, allow, deny, text_with
-from tests.released.software import SECOND, TODAY, eventually, released
 
 pytestmark = pytest.mark.campaign
 CASES_COUNT: Final = 2000

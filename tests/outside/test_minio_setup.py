@@ -13,8 +13,9 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
 from tests.outside.test_minio_habits import KMS, ROOT, SECRET, Server, document, reading, receiver, running
-from tests.system.conftest import clean_environment, eventually
 
 __all__ = ["receiver"]
 pytestmark = pytest.mark.campaign

@@ -7,10 +7,12 @@ from pathlib import Path
 import jwt
 import pytest
 
+from tests.harness.clients import AskedNode
+from tests.harness.software import SECOND, released
+from tests.harness.waiting import eventually
 from tests.outside import nodes
 from tests.outside.glewlwyd import CLIENT_SECRET, SCOPES, Browser, Glewlwyd, running
 from tests.outside.nodes import ACCOUNT, KEYS, assume, create_role
-from tests.released.software import SECOND, Node, eventually, released
 
 pytestmark = pytest.mark.campaign
 UNUSED = "https://app.invalid/back"  # a redirect address that nothing visits
@@ -24,7 +26,7 @@ def provider(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Glewlwyd]:
         yield server
 
 
-def register(node: Node, provider: Glewlwyd) -> None:
+def register(node: AskedNode, provider: Glewlwyd) -> None:
     node.client(*KEYS, service="iam").create_open_id_connect_provider(Url=provider.issuer, ClientIDList=["mys3d"])
 
 

@@ -16,8 +16,9 @@ from mys3d.brokers.publisher import BrokerPublisher
 from mys3d.model.targets import Kind
 from tests.clients.cache import conda
 from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
 from tests.outside.brokers import HOST, MESSAGES, TWICE, Site, refused
-from tests.system.conftest import DevCluster, eventually, start_dev
+from tests.system.conftest import DevCluster, start_dev
 
 pytestmark = [
     pytest.mark.campaign,

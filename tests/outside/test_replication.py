@@ -19,8 +19,10 @@ from mys3d.admin import calls
 from mys3d.cli.client import call
 from mys3d.messages.wire import to_plain
 from tests.campaigns.conftest import seed  # noqa: F401 # a fixture
+from tests.harness.clients import AskedNode
+from tests.harness.software import SECOND, TODAY, Software, released
+from tests.harness.waiting import eventually
 from tests.outside.stores import PACKAGES, Store, running
-from tests.released.software import SECOND, TODAY, Node, Software, eventually, released
 
 pytestmark = pytest.mark.campaign
 
@@ -44,19 +46,19 @@ def store(request: pytest.FixtureRequest) -> Iterator[Store]:
         yield started
 
 
-def started(software: Software, data: Path) -> Node:
-    node = Node("n1", data)
+def started(software: Software, data: Path) -> AskedNode:
+    node = AskedNode("n1", data)
     start(node, software)
     return node
 
 
-def start(node: Node, software: Software) -> None:
-    node.start(software, MYS3D_ACCESS_KEY=KEYS[0], MYS3D_SECRET_KEY=KEYS[1])
+def start(node: AskedNode, software: Software) -> None:
+    node.start(software=software, MYS3D_ACCESS_KEY=KEYS[0], MYS3D_SECRET_KEY=KEYS[1])
     node.wait_until_ready()
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AskedNode]:
     node = started(TODAY, tmp_path_factory.mktemp("source") / "n1")
     yield node
     node.kill()
@@ -66,7 +68,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 class Link:
     """A bucket of one name on both sides."""
 
-    node: Node
+    node: AskedNode
     store: Store
     bucket: str = field(default_factory=lambda: f"bucket-{next(_numbers)}")
     blocked: tuple[str, ...] = ()  # keys that the store may refuse with a server error, which is retried without end
@@ -256,7 +258,7 @@ class Judge:
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("is_versioned", [False, True], ids=["plain", "versioned"])
 def test_each_current_object_is_equal_or_reported_as_failed(
-    node: Node,
+    node: AskedNode,
     store: Store,
     seed: int,  # noqa: F811 # the fixture
     is_versioned: bool,
@@ -287,7 +289,7 @@ def test_each_current_object_is_equal_or_reported_as_failed(
     node.ask("replication-remove", bucket=link.bucket, name=link.bucket)
 
 
-def test_an_object_that_takes_the_place_of_a_directory_stays(node: Node, store: Store) -> None:
+def test_an_object_that_takes_the_place_of_a_directory_stays(node: AskedNode, store: Store) -> None:
     """SeaweedFS removes the emptied directory later. Another one, emptied after the upload, shows when it has."""
     link = Link(node, store)
     link.there.create_bucket(Bucket=link.bucket)
@@ -306,7 +308,7 @@ def test_an_object_that_takes_the_place_of_a_directory_stays(node: Node, store: 
     assert link.verify("--read-data") == []
 
 
-def test_the_version_beneath_a_deleted_folder_object_has_a_copy(node: Node, store: Store) -> None:
+def test_the_version_beneath_a_deleted_folder_object_has_a_copy(node: AskedNode, store: Store) -> None:
     """MinIO keeps one version of a key that ends with a slash."""
     if store.name != "minio":
         pytest.skip("not applicable: only MinIO has both versions and such keys")
@@ -320,7 +322,7 @@ def test_the_version_beneath_a_deleted_folder_object_has_a_copy(node: Node, stor
     assert link.there.get_object(Bucket=link.bucket, Key="folder/")["Body"].read() == b"first"
 
 
-def test_verify_finds_each_kind_of_damage_and_repair_ends_it(node: Node, store: Store) -> None:
+def test_verify_finds_each_kind_of_damage_and_repair_ends_it(node: AskedNode, store: Store) -> None:
     link = Link(node, store)
     link.add("--deletes")
     large = Random(1).randbytes(40 * MIB)
@@ -339,7 +341,7 @@ def test_verify_finds_each_kind_of_damage_and_repair_ends_it(node: Node, store: 
     assert [each["key"] for each in link.verify("--read-data")] == ["stranger"]
 
 
-def test_a_probe_leaves_nothing_in_a_bucket_with_default_retention(node: Node, store: Store) -> None:
+def test_a_probe_leaves_nothing_in_a_bucket_with_default_retention(node: AskedNode, store: Store) -> None:
     if store.name == "garage":
         pytest.skip("not applicable: Garage has no object lock")
     link = Link(node, store)
@@ -351,7 +353,7 @@ def test_a_probe_leaves_nothing_in_a_bucket_with_default_retention(node: Node, s
     assert (features["versions"], features["locks"], link.versions(link.there)) == ("yes", "yes", [])
 
 
-def test_versioning_may_be_enabled_and_suspended_at_the_target(node: Node, store: Store) -> None:
+def test_versioning_may_be_enabled_and_suspended_at_the_target(node: AskedNode, store: Store) -> None:
     if store.name == "garage":
         pytest.skip("not applicable: Garage has no versioning")
     link, ids = Link(node, store), []

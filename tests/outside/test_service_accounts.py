@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from tests.free_ports import free_port_run
+from tests.harness.clients import AskedNode
+from tests.harness.software import ROOT, clean_environment
+from tests.harness.waiting import eventually
 from tests.outside import kubernetes, nodes
 from tests.outside.kubernetes import ControlPlane
 from tests.outside.nodes import KEYS, assume, create_role
-from tests.released.software import ROOT, Node, eventually
-from tests.system.conftest import clean_environment
 
 pytestmark = pytest.mark.campaign
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
@@ -38,7 +39,7 @@ def settings_of(plane: ControlPlane) -> dict[str, str]:
     return {"MYS3D_KUBERNETES_ISSUER": plane.url, "MYS3D_KUBERNETES_CA_FILE": str(plane.ca_file)}
 
 
-def role_for_app(node: Node, plane: ControlPlane) -> str:
+def role_for_app(node: AskedNode, plane: ControlPlane) -> str:
     node.client(*KEYS, service="iam").create_open_id_connect_provider(Url=plane.url, ClientIDList=["mys3d"])
     return create_role(node, "app", plane.url, StringEquals={"sub": "system:serviceaccount:default:app"})
 

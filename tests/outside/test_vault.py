@@ -8,10 +8,11 @@ import pytest
 from botocore.exceptions import ClientError
 
 from tests.free_ports import free_port_run
+from tests.harness.clients import AskedNode
+from tests.harness.waiting import eventually
 from tests.outside import nodes
 from tests.outside.vault import ROLE_ID, Vault, running
-from tests.released.software import Node
-from tests.system.conftest import eventually, s3_client, start_dev
+from tests.system.conftest import s3_client, start_dev
 from tests.system.test_encryption import CONTROL, TEXT, check, files_with, write
 
 pytestmark = pytest.mark.campaign
@@ -23,7 +24,7 @@ def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Vault]:
         yield server
 
 
-def can_encrypt(node: Node) -> bool:
+def can_encrypt(node: AskedNode) -> bool:
     try:
         s3_client(node.s3, *nodes.KEYS).put_object(Bucket="demo", Key="k", ServerSideEncryption="AES256")
     except ClientError as error:
@@ -33,7 +34,7 @@ def can_encrypt(node: Node) -> bool:
     return True
 
 
-def templates(node: Node) -> dict[str, str]:
+def templates(node: AskedNode) -> dict[str, str]:
     return {name: each["template"] for name, each in nodes.warnings(node, "key-server-fails").items()}
 
 

@@ -13,7 +13,7 @@ import urllib3
 from mys3d.cli.bench.targets import guarded
 from tests.clients.cache import conda
 from tests.free_ports import free_port_run
-from tests.released.software import eventually
+from tests.harness.waiting import eventually
 
 PACKAGE: Final = "vault=2.0.1"
 ROLE_ID: Final = "nodes"

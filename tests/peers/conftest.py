@@ -3,6 +3,7 @@
 import dataclasses
 import time
 from collections import defaultdict
+from functools import partial
 from random import Random
 
 import pytest
@@ -27,6 +28,7 @@ from mys3d.ports import DiskUsage, JoinAdmission, NodeStatus, RaftStatus, Snapsh
 from mys3d.runtime.buffers import Buffers
 from mys3d.runtime.meters import Garbage
 from tests.free_ports import free_port_run
+from tests.harness import waiting
 from tests.world import FakeClock, FakeEntropy
 
 A, B, C = (NodeId(letter * 32) for letter in "abc")
@@ -138,13 +140,7 @@ class Listener:
         return self.snapshot_bytes[start:stop]
 
 
-async def until(condition, seconds=10):
-    """Wait for a condition; fails after a deadline."""
-    with trio.fail_after(seconds):
-        while True:
-            if condition():
-                return
-            await trio.sleep(0.005)
+until = partial(waiting.until, seconds=10)
 
 
 class Cluster:

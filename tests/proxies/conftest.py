@@ -2,7 +2,6 @@
 
 import shutil
 import socket
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,8 +11,9 @@ from typing import Any
 import pytest
 
 from tests.free_ports import free_port_run
-from tests.proxies.programs import DOMAIN, Site, running
-from tests.system.conftest import START_SECONDS, DevCluster, eventually
+from tests.harness.nodes import Node
+from tests.proxies.programs import DOMAIN, Site
+from tests.system.conftest import DevCluster
 from tests.web.certificates import write_pair
 
 KEYS = ("ROOTKEY", "root-secret-key")
@@ -40,14 +40,15 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 def node_with(site: Site, **settings: str) -> Iterator[DevCluster]:
     """One node with a bucket `photos`. `mys3d dev` would not pass these settings on."""
     folder, port = Path(tempfile.mkdtemp(dir=site.folder)), free_port_run(1)
-    words = [sys.executable, "-m", "mys3d", "start", "--data", str(folder / "data"), "--port", str(port)]
     settings |= {"MYS3D_ACCESS_KEY": KEYS[0], "MYS3D_SECRET_KEY": KEYS[1], "MYS3D_BIND": "127.0.0.1"}
     facts = {"access_key": KEYS[0], "secret_key": KEYS[1], "nodes": [{"name": "n1", "s3": f"http://127.0.0.1:{port}"}]}
-    with running(words, folder / "node.log", **settings) as process:
-        node = DevCluster(process, folder / "data", folder / "unused", facts)
-        eventually(lambda: "serves S3" in (folder / "node.log").read_text(), START_SECONDS, "the node serves")
-        node.client().create_bucket(Bucket="photos")
-        yield node
+    with Node("n1", folder / "data", port, log_file=folder / "node.log") as node:
+        node.launch("start", "--data", node.data, "--port", port, **{"HOME": str(folder)} | settings)
+        node.wait_until_logged("serves S3")
+        cluster = DevCluster(node, facts)
+        cluster.client().create_bucket(Bucket="photos")
+        yield cluster
+        node.stop()
     assert "Traceback" not in (folder / "node.log").read_text()
     shutil.rmtree(folder / "data")
 

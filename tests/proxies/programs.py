@@ -15,7 +15,9 @@ from urllib.parse import urlsplit
 import pytest
 
 from tests.clients.cache import NotInstallable, conda, debian, debian_tree
-from tests.system.conftest import START_SECONDS, clean_environment, eventually
+from tests.harness.nodes import START_SECONDS
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "deploy" / "behind-a-proxy.md"
 DOMAIN = "example.test"  # conftest.py resolves its names to loopback

@@ -19,9 +19,10 @@ from botocore.credentials import Credentials
 
 from mys3d import limits
 from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
 from tests.proxies.conftest import KEYS, node_with, ports_of
 from tests.proxies.programs import DOMAIN, PROXIES, Site, blocks
-from tests.system.conftest import DevCluster, eventually, s3_client, start_dev
+from tests.system.conftest import DevCluster, s3_client, start_dev
 
 pytestmark = pytest.mark.campaign
 

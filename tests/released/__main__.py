@@ -15,13 +15,14 @@ import tempfile
 from pathlib import Path
 from typing import Any, Final
 
+from tests.harness.clients import AskedNode
+from tests.harness.software import FIRST, FOURTH, RELEASES, THIRD, Release, Software, released
 from tests.released import setups, shapes, tiered
 from tests.released.answers import answers, lost
 from tests.released.contents import Keys, broken_off, fill, generated_key
 from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, archive_of, shapes_file_of
 from tests.released.features import fill_features
 from tests.released.promises import delivered, promises_of
-from tests.released.software import FIRST, FOURTH, RELEASES, THIRD, Node, Release, Software, released
 
 _NOBODY: Final = (1 << 22) + 1  # a process id above the highest that Linux gives
 _VOLUME: Final = "blobs/00000001.volume"
@@ -40,9 +41,9 @@ def main(names: list[str]) -> None:
 
 def make(release: Release, place: Path) -> None:
     software, has_features = released(release, place / "software"), release != FIRST
-    node = Node("n1", place / STOPPED)
+    node = AskedNode("n1", place / STOPPED)
     try:
-        node.start(software)
+        node.start(software=software)
         node.wait_until_ready()
         assert ("run" in json.loads((node.data / "node.json").read_text())) == has_features, "0.2 names its runs"
         keys = fill(node, generated_key(node))
@@ -53,7 +54,7 @@ def make(release: Release, place: Path) -> None:
         with broken_off(node.client(**keys["root"])):
             node.kill()
         _copy(place, KILLED)
-        node.start(software, MYS3D_LOG_KEEP_ENTRIES="10")  # of this one, rows and journal do not tell the same
+        node.start(software=software, MYS3D_LOG_KEEP_ENTRIES="10")  # of this one, rows and journal do not tell the same
         node.wait_until_ready()
         changes = list(lost(document["answers"], answers(node, keys, has_features)))
         assert not changes, f"the release answers otherwise after SIGKILL: {changes}"
@@ -86,9 +87,9 @@ def _copy(place: Path, name: str) -> Path:
 
 def _try_promises(software: Software, data: Path, keys: Keys) -> list[Any]:
     """See that the release keeps the promises itself; return the events that it sends."""
-    node = Node("n1", data)
+    node = AskedNode("n1", data)
     try:
-        node.start(software)
+        node.start(software=software)
         node.wait_until_ready()
         for promise in promises_of(software.release):
             promise(node, keys)

@@ -13,9 +13,9 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
+from tests.harness.clients import AskedNode
 from tests.released.contents import DELETED, SHARED, Keys
 from tests.released.features import CUSTOMER_KEY, CUSTOMER_PREFIX, IN_TRASH, WITH_TRASH
-from tests.released.software import Node
 
 _OF_BUCKETS: Final = (
     "get_bucket_location", "get_bucket_versioning", "get_bucket_tagging", "get_bucket_cors", "get_bucket_acl",
@@ -31,7 +31,7 @@ _ATTRIBUTES: Final = ["ETag", "Checksum", "ObjectParts", "StorageClass", "Object
 Clients = dict[str, Any]  # by user; "nobody" signs nothing
 
 
-def answers(node: Node, keys: Keys, has_features: bool = False) -> dict[str, Any]:
+def answers(node: AskedNode, keys: Keys, has_features: bool = False) -> dict[str, Any]:
     """All of it, as one document. `has_features`: also of what release 0.2 added."""
     clients = clients_of(node, keys)
     return {
@@ -41,11 +41,11 @@ def answers(node: Node, keys: Keys, has_features: bool = False) -> dict[str, Any
     } | ({"features": of_features(node, keys)} if has_features else {})
 
 
-def clients_of(node: Node, keys: Keys) -> Clients:
+def clients_of(node: AskedNode, keys: Keys) -> Clients:
     return {name: node.client(**key) for name, key in keys.items()} | {"nobody": node.client("", "")}
 
 
-def of_cluster(node: Node, clients: Clients) -> dict[str, Any]:
+def of_cluster(node: AskedNode, clients: Clients) -> dict[str, Any]:
     """Users, settings, and every bucket with its lists."""
     root = clients["root"]
     return {
@@ -78,7 +78,7 @@ def of_rights(clients: Clients) -> dict[str, Any]:
     return found
 
 
-def of_features(node: Node, keys: Keys) -> dict[str, Any]:
+def of_features(node: AskedNode, keys: Keys) -> dict[str, Any]:
     """Documents of buckets, the account, and what operators have defined. Ready-made policies are not stored."""
     root, iam = node.client(**keys["root"]), node.client(**keys["root"], service="iam")
     account = answer(iam.get_account_authorization_details, Filter=["User", "Group", "Role", "LocalManagedPolicy"])

@@ -9,8 +9,8 @@ import pytest
 from tests.campaigns.cluster import Place
 from tests.campaigns.conftest import seed, told_to_end  # noqa: F401 # fixtures
 from tests.free_ports import free_port_run
+from tests.harness.software import RELEASES, Missing, Software, released
 from tests.released.rolling import Rolling
-from tests.released.software import RELEASES, Missing, Software, released
 
 SPARE = 6  # nodes that may join
 

@@ -11,7 +11,7 @@ from http.client import HTTPConnection
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from tests.released.software import Node
+from tests.harness.clients import AskedNode
 
 MIB: Final = 1 << 20
 BLOB: Final = b"mys3d keeps the bytes. " * (4 * MIB // 23) + b"." * (4 * MIB % 23)  # as large as a blob can be
@@ -34,7 +34,7 @@ ODD_KEYS: Final = (
 Keys = dict[str, dict[str, str]]  # user -> access_key, secret_key
 
 
-def fill(node: Node, root_key: dict[str, str], is_large: bool = True) -> Keys:
+def fill(node: AskedNode, root_key: dict[str, str], is_large: bool = True) -> Keys:
     """Fill the cluster of `node`; return the keys of its users, root among them."""
     keys = {"root": root_key} | make_users(node)
     root, alice, bob = (node.client(**keys[name]) for name in ("root", "alice", "bob"))
@@ -53,7 +53,7 @@ def fill(node: Node, root_key: dict[str, str], is_large: bool = True) -> Keys:
     return keys
 
 
-def generated_key(node: Node) -> dict[str, str]:
+def generated_key(node: AskedNode) -> dict[str, str]:
     """Root's, which the node made at its first start."""
     told = dict(line.removeprefix("export ").split("=", 1) for line in node.say("env").splitlines())
     return {"access_key": told["AWS_ACCESS_KEY_ID"], "secret_key": told["AWS_SECRET_ACCESS_KEY"]}
@@ -66,7 +66,7 @@ def put(client: Any, bucket: str, key: str, body: bytes, **more: Any) -> str:
     return made
 
 
-def make_users(node: Node) -> Keys:
+def make_users(node: AskedNode) -> Keys:
     for name, *email in (("alice", "--email", "alice@example.org"), ("bob",), ("carol",)):
         node.say("user", "create", name, *email)
     keys = {name: json.loads(node.say("key", "create", name, "--json")) for name in ("alice", "bob", "carol")}
@@ -160,7 +160,7 @@ def put_suspended(root: Any) -> None:
     root.delete_object(Bucket="suspended", Key="marked")
 
 
-def share(root: Any, alice: Any, bob: Any, node: Node) -> None:
+def share(root: Any, alice: Any, bob: Any, node: AskedNode) -> None:
     """Lists of grants on buckets and objects, with and without effect."""
     ids = {user["name"]: user["id"] for user in json.loads(node.say("user", "list", "--json"))}
     alice.create_bucket(Bucket="of-alice", ObjectOwnership="ObjectWriter", ACL="private")

@@ -5,7 +5,7 @@ import tarfile
 from pathlib import Path
 from typing import Any, Final
 
-from tests.released.software import Release, unpack
+from tests.harness.software import Release, unpack
 
 KILLED: Final = "killed"
 STOPPED: Final = "stopped"

@@ -8,8 +8,8 @@ import json
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from tests.harness.clients import AskedNode
 from tests.released.contents import Keys, put
-from tests.released.software import Node
 
 GUARDED: Final = "guarded"  # a bucket that policies of every kind are about
 LOCKED: Final = "locked"
@@ -32,7 +32,7 @@ _CLOSED_PORT: Final = "http://127.0.0.1:1/events"
 _SEGMENTS: Final = b"more than one encrypted segment " * 2200  # ciphertext does not pack
 
 
-def fill_features(node: Node, keys: Keys) -> Keys:
+def fill_features(node: AskedNode, keys: Keys) -> Keys:
     """Add to a cluster that `contents.fill` has filled; return the keys of all users."""
     root = node.client(**keys["root"])
     guard(root)
@@ -69,7 +69,7 @@ def guard(root: Any) -> None:
     root.put_bucket_policy(Bucket=GUARDED, Policy=text)
 
 
-def make_limited_keys(node: Node) -> Keys:
+def make_limited_keys(node: AskedNode) -> Keys:
     """By the admin API: a user and a key that may only PutObject, a ready-made policy, a disabled key, a password."""
     for name in ("uploader", "writer"):
         node.ask("user-create", name=name)
@@ -126,7 +126,7 @@ def lock(root: Any) -> None:
     put(root, LOCKED, "by default", b"retained by its bucket")
 
 
-def encrypt(root: Any, node: Node) -> None:
+def encrypt(root: Any, node: AskedNode) -> None:
     """Each method, small and large, under two versions of a key, in parts, and by the default of a bucket."""
     root.create_bucket(Bucket=ENCRYPTED)
     node.ask("encryption-key-add", name="team")
@@ -146,7 +146,7 @@ def encrypt(root: Any, node: Node) -> None:
     put(root, BY_DEFAULT, "object", b"encrypted by its bucket")
 
 
-def discard(root: Any, node: Node) -> None:
+def discard(root: Any, node: AskedNode) -> None:
     """A deleted object that is encrypted, an overwritten one, and a deleted bucket."""
     for bucket in (WITH_TRASH, IN_TRASH):
         root.create_bucket(Bucket=bucket)
@@ -158,7 +158,7 @@ def discard(root: Any, node: Node) -> None:
     root.delete_bucket(Bucket=IN_TRASH)
 
 
-def announce(root: Any, node: Node) -> None:
+def announce(root: Any, node: AskedNode) -> None:
     """EVENTS_COUNT events that wait for their target."""
     node.ask("target-add", name=TARGET, kind="webhook", address=_CLOSED_PORT)
     root.create_bucket(Bucket=ANNOUNCED)
@@ -174,7 +174,7 @@ def announce(root: Any, node: Node) -> None:
     root.delete_object(Bucket=ANNOUNCED, Key="a dog.jpg")
 
 
-def configure(root: Any, node: Node) -> None:
+def configure(root: Any, node: AskedNode) -> None:
     """A quota that is used up, a lifecycle rule and a website."""
     root.create_bucket(Bucket=LIMITED)
     node.ask("quota-set", bucket=LIMITED, objects_max=1)

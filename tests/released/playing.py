@@ -26,8 +26,11 @@ from typing import Any, Final, NamedTuple
 from mys3d.cli.admin_client import authorization, exchange, places_of
 from mys3d.cli.nodes import read_node, running_nodes
 from tests.free_ports import free_port_run
+from tests.harness.clients import READY_SECONDS, AskedNode
+from tests.harness.nodes import STOP_SECONDS
+from tests.harness.software import FIRST, SECOND, THIRD, Software
+from tests.harness.waiting import eventually
 from tests.released.setups import KEY_SETTINGS, ROOT_KEY
-from tests.released.software import FIRST, READY_SECONDS, SECOND, STOP_SECONDS, THIRD, Node, Software, eventually
 
 SCENARIOS: Final = Path(__file__).with_name("scenarios")
 Result = tuple[str, dict[str, Any]]  # a step as it is written, and what came of it
@@ -121,7 +124,7 @@ class Player:
         self._is_expected, self._retries_left = is_expected, _RETRIES_MAX
         self._folder, self._ending = folder, ending
         self._log = ending.enter_context((folder / "output.log").open("w", buffering=1))
-        self._nodes: dict[str, Node] = {}
+        self._nodes: dict[str, AskedNode] = {}
         self._variables = {"here": str(folder), "hook": ending.enter_context(_webhook()), "port": str(free_port_run(1))}
         self._variables |= ROOT_KEY
         self._environment = {"MYS3D_STATE": str(folder / "state"), "AWS_EC2_METADATA_DISABLED": "true"}
@@ -208,10 +211,10 @@ class Player:
         """Start a node, which joins if it has a token. `$NAME` and `$NAME_admin` become its endpoints."""
         if name not in self._nodes:
             self.step_mount(name)
-            self._nodes[name] = Node(name, self._folder / name)
+            self._nodes[name] = AskedNode(name, self._folder / name)
             self._ending.callback(self._nodes[name].kill)
         node = self._nodes[name]
-        node.start(self._software, *options, token=token, **KEY_SETTINGS)
+        node.start(*options, token=token, software=self._software, **KEY_SETTINGS)
         node.wait_until_ready()
         if self._software.release in (FIRST, SECOND, THIRD):  # they are ready a moment before commands find them
             eventually(lambda: read_node(node.data) is not None, READY_SECONDS, f"{name} is found", _POLL_SECONDS)
@@ -220,16 +223,10 @@ class Player:
     def step_dev(self, name: str) -> None:
         """Start `mys3d dev` with one node."""
         self.step_mount(name)
-        data, ready, port = self._folder / name, self._folder / "ready.json", free_port_run(1)
-        words = f"dev --nodes 1 --port {port} --until-stdin-closes".split()
-        process = subprocess.Popen(
-            self._software.words(*words, "--data", str(data), "--ready-file", str(ready)),
-            env=self._software.environment(**KEY_SETTINGS), stdin=subprocess.PIPE, stdout=self._log, stderr=self._log,
-        )  # fmt: skip
-        self._ending.callback(process.communicate, timeout=STOP_SECONDS)
-        self._nodes[name] = Node(name, data, port)
-        eventually(ready.exists, READY_SECONDS, "mys3d dev is ready")
-        self._variables[name] = self._nodes[name].s3
+        node = self._nodes[name] = AskedNode(name, self._folder / name, software=self._software)
+        node.start_dev(1, READY_SECONDS, **KEY_SETTINGS)
+        self._ending.callback(node.interrupt, STOP_SECONDS)
+        self._variables[name] = node.s3
 
     def step_stop(self, name: str) -> None:
         self._nodes[name].stop()

@@ -9,11 +9,13 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Final
 
+from tests.harness.clients import AskedNode
+from tests.harness.software import SECOND, Release
+from tests.harness.waiting import eventually
 from tests.released import features
 from tests.released.answers import answer
 from tests.released.contents import Keys
 from tests.released.features import BY_DEFAULT, ENCRYPTED, GUARDED, IN_TRASH, LIMITED, LOCKED, WITH_TRASH
-from tests.released.software import SECOND, Node, Release, eventually
 
 DENIED: Final = [403, "AccessDenied"]
 
@@ -24,7 +26,7 @@ def read(client: Any, bucket: str, key: str) -> Any:
     return client.get_object(Bucket=bucket, Key=key)["Body"].read() if isinstance(found, dict) else found
 
 
-def policies_allow_what_they_allowed(node: Node, keys: Keys) -> None:
+def policies_allow_what_they_allowed(node: AskedNode, keys: Keys) -> None:
     stored = [each["Key"] for each in node.client(**keys["root"]).list_objects_v2(Bucket=GUARDED)["Contents"]]
     stored = [key for key in stored if not key.startswith("uploaded/")]
 
@@ -40,7 +42,7 @@ def policies_allow_what_they_allowed(node: Node, keys: Keys) -> None:
     assert answer(node.client(**keys["read-only key"]).put_object, Bucket=GUARDED, Key="uploaded/no") == DENIED
 
 
-def a_user_who_may_only_put_objects_uploads_them_with_tags(node: Node, keys: Keys) -> None:
+def a_user_who_may_only_put_objects_uploads_them_with_tags(node: AskedNode, keys: Keys) -> None:
     client, asked = node.client(**keys["uploader"]), {"Bucket": GUARDED, "Key": "uploaded/by a user"}
     client.put_object(**asked, Body=b"tagged", Tagging="colour=blue")
     assert node.client(**keys["root"]).get_object_tagging(**asked)["TagSet"] == [{"Key": "colour", "Value": "blue"}]
@@ -48,7 +50,7 @@ def a_user_who_may_only_put_objects_uploads_them_with_tags(node: Node, keys: Key
     assert answer(client.delete_object, **asked) == DENIED
 
 
-def a_key_that_is_limited_to_put_object_uploads_without_tags(node: Node, keys: Keys) -> None:
+def a_key_that_is_limited_to_put_object_uploads_without_tags(node: AskedNode, keys: Keys) -> None:
     """Its user may tag. What the policy of a key does not allow was denied in 0.2, so an upgrade must not allow it."""
     client, asked = node.client(**keys["put-only key"]), {"Bucket": GUARDED, "Key": "uploaded/by a key"}
     assert answer(client.put_object, **asked, Body=b"tagged", Tagging="colour=blue") == DENIED
@@ -57,7 +59,7 @@ def a_key_that_is_limited_to_put_object_uploads_without_tags(node: Node, keys: K
     assert answer(client.delete_object, **asked) == DENIED
 
 
-def a_role_is_assumed_by_whom_it_trusts(node: Node, keys: Keys) -> None:
+def a_role_is_assumed_by_whom_it_trusts(node: AskedNode, keys: Keys) -> None:
     asked = {"RoleArn": features.ROLE, "RoleSessionName": "after-the-upgrade"}
     assert answer(node.client(**keys["bounded"], service="sts").assume_role, **asked) == DENIED
     given = node.client(**keys["nora"], service="sts").assume_role(**asked)["Credentials"]
@@ -66,13 +68,13 @@ def a_role_is_assumed_by_whom_it_trusts(node: Node, keys: Keys) -> None:
     assert answer(session.get_object, Bucket=GUARDED, Key="team/plan") == DENIED
 
 
-def a_password_is_known(node: Node, keys: Keys) -> None:
+def a_password_is_known(node: AskedNode, keys: Keys) -> None:
     change = node.client(**keys["alice"], service="iam").change_password
     assert isinstance(answer(change, OldPassword="another password", NewPassword="a later password"), list)
     assert answer(change, OldPassword=features.PASSWORD, NewPassword="a later password") == {}
 
 
-def locks_hold(node: Node, keys: Keys) -> None:
+def locks_hold(node: AskedNode, keys: Keys) -> None:
     root = node.client(**keys["root"])
     versions = {each["Key"]: each["VersionId"] for each in root.list_object_versions(Bucket=LOCKED)["Versions"]}
     assert set(versions) == {"compliance", "governance", "held", "by default"}
@@ -83,7 +85,7 @@ def locks_hold(node: Node, keys: Keys) -> None:
         assert (bypassed == DENIED) == (key in ("compliance", "held")), f"{key}: {bypassed}"
 
 
-def keys_still_encrypt(node: Node, keys: Keys) -> None:
+def keys_still_encrypt(node: AskedNode, keys: Keys) -> None:
     root = node.client(**keys["root"])
     assert root.put_object(Bucket=BY_DEFAULT, Key="later", Body=b"later")["SSEKMSKeyId"].endswith("team")
     assert read(root, BY_DEFAULT, "later") == b"later"
@@ -92,7 +94,7 @@ def keys_still_encrypt(node: Node, keys: Keys) -> None:
     assert answer(root.get_object, **asked, **features.CUSTOMER_KEY | {"SSECustomerKey": "x" * 32})[0] in (400, 403)
 
 
-def the_trash_gives_back(node: Node, keys: Keys) -> None:
+def the_trash_gives_back(node: AskedNode, keys: Keys) -> None:
     root = node.client(**keys["root"])
     for key in ("deleted", "replaced"):
         node.ask("undo-object", bucket=WITH_TRASH, key=key)
@@ -102,11 +104,11 @@ def the_trash_gives_back(node: Node, keys: Keys) -> None:
         assert read(root, bucket, "deleted") == f"deleted from {bucket}".encode()
 
 
-def a_quota_holds(node: Node, keys: Keys) -> None:
+def a_quota_holds(node: AskedNode, keys: Keys) -> None:
     assert "Quota" in answer(node.client(**keys["root"]).put_object, Bucket=LIMITED, Key="one more")[1]
 
 
-PROMISES: Final[tuple[Callable[[Node, Keys], None], ...]] = (
+PROMISES: Final[tuple[Callable[[AskedNode, Keys], None], ...]] = (
     policies_allow_what_they_allowed,
     a_user_who_may_only_put_objects_uploads_them_with_tags,
     a_key_that_is_limited_to_put_object_uploads_without_tags,
@@ -119,13 +121,13 @@ PROMISES: Final[tuple[Callable[[Node, Keys], None], ...]] = (
 )
 
 
-def promises_of(release: Release | None) -> tuple[Callable[[Node, Keys], None], ...]:
+def promises_of(release: Release | None) -> tuple[Callable[[AskedNode, Keys], None], ...]:
     """Only a policy that release 0.2 stored allows tags with `s3:PutObject` alone."""
     lenient = a_user_who_may_only_put_objects_uploads_them_with_tags
     return tuple(promise for promise in PROMISES if release == SECOND or promise is not lenient)
 
 
-def delivered(node: Node) -> list[Any]:
+def delivered(node: AskedNode) -> list[Any]:
     """Give the target an address that answers; return the records of the events that waited, by their sequencer."""
     records: dict[str, Any] = {}
 

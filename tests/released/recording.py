@@ -10,9 +10,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
+from tests.harness.software import RELEASES, ROOT, Software, released
 from tests.released import entries, records
 from tests.released.playing import SCENARIOS, Pairing, Terminal, play
-from tests.released.software import RELEASES, ROOT, Software, released
 
 EARLIER: Final = "earlier"  # the scenario for nodes of the releases before the last
 NAMES: Final = sorted(path.stem for path in SCENARIOS.glob("*.txt") if path.stem != EARLIER)

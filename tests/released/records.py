@@ -14,8 +14,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
+from tests.harness.software import RELEASES
 from tests.released.playing import Result
-from tests.released.software import RELEASES
 
 RECORDS: Final = Path(__file__).with_name(f"{RELEASES[-1].commit}.records")
 

@@ -7,7 +7,8 @@ import subprocess
 from dataclasses import dataclass, field
 
 from tests.campaigns.cluster import HEAL_SECONDS, Cluster, Place
-from tests.released.software import FIRST, TODAY, Node, Software
+from tests.harness.clients import AskedNode
+from tests.harness.software import FIRST, TODAY, Software
 
 
 @dataclass
@@ -103,7 +104,7 @@ class Rolling(Cluster):
         return -1 if status is None or status["layout"]["in_transition"] else int(status["layout"]["epoch"])
 
 
-def at(cluster: Rolling, name: str) -> Node:
+def at(cluster: Rolling, name: str) -> AskedNode:
     """A running node, to be asked."""
     node = cluster.nodes[name]
-    return Node(name, node.place.data, node.place.port, node.software)
+    return AskedNode(name, node.place.data, node.place.port, node.software)

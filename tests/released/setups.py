@@ -9,8 +9,10 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from tests.harness.clients import READY_SECONDS, AskedNode
+from tests.harness.software import Software
+from tests.harness.waiting import eventually
 from tests.released.contents import BLOB, MIB, put
-from tests.released.software import READY_SECONDS, Node, Software, eventually
 
 CODED: Final = "coded"  # the folder of the four disks
 CODED_BACKUP: Final = "coded-backup"
@@ -25,7 +27,7 @@ THEN: Final = {"kept": BLOB[: MIB + 1], "replaced": BLOB[1:600_000], "deleted": 
 NOW: Final = {"kept": THEN["kept"], "replaced": BLOB[2:700_000], "small": b"small", "added": BLOB[:20_000]}
 
 
-def fill_history(node: Node, root_key: dict[str, str]) -> None:
+def fill_history(node: AskedNode, root_key: dict[str, str]) -> None:
     """Two buckets that hold NOW, each with a snapshot that holds THEN."""
     root = node.client(**root_key)
     for bucket in (PLAIN, COMPRESSED):
@@ -39,7 +41,7 @@ def fill_history(node: Node, root_key: dict[str, str]) -> None:
             put(root, bucket, key, NOW[key])
 
 
-def check_history(node: Node, root_key: dict[str, str]) -> None:
+def check_history(node: AskedNode, root_key: dict[str, str]) -> None:
     root = node.client(**root_key)
     for bucket in (PLAIN, COMPRESSED):
         assert objects_of(root, bucket) == NOW
@@ -55,20 +57,20 @@ def objects_of(client: Any, bucket: str) -> dict[str, bytes]:
     return {key: client.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys}
 
 
-def is_coded(node: Node) -> bool:
+def is_coded(node: AskedNode) -> bool:
     return all(blob["is_coded"] for blob in node.ask("xray", bucket=PLAIN, key="kept")["blobs"])
 
 
-def coded_node(folder: Path) -> Node:
+def coded_node(folder: Path) -> AskedNode:
     disks = tuple(folder / CODED / f"disk{number}" for number in range(1, 5))
-    return Node("n1", disks[0], disks=disks)
+    return AskedNode("n1", disks[0], disks=disks)
 
 
-def witnessed_nodes(folder: Path) -> list[Node]:
-    return [Node(name, folder / WITNESSED / name) for name in ("n1", "n2", "witness")]
+def witnessed_nodes(folder: Path) -> list[AskedNode]:
+    return [AskedNode(name, folder / WITNESSED / name) for name in ("n1", "n2", "witness")]
 
 
-def wait_until_healthy(node: Node, voters_count: int) -> None:
+def wait_until_healthy(node: AskedNode, voters_count: int) -> None:
     def is_healthy() -> bool:
         status = node.status()
         voters = [each for each in status["nodes"] if each["role"] in ("leader", "follower")]
@@ -84,14 +86,14 @@ def write_coded(software: Software, folder: Path) -> None:
         copy_disks(node, folder)
 
 
-def copy_disks(node: Node, folder: Path) -> Node:
+def copy_disks(node: AskedNode, folder: Path) -> AskedNode:
     (folder / CODED).mkdir(parents=True)
     subprocess.run(["cp", "--archive", *node.disks, folder / CODED], check=True)
     return coded_node(folder)
 
 
 @contextmanager
-def coded_machine(software: Software, folder: Path) -> Iterator[Node]:
+def coded_machine(software: Software, folder: Path) -> Iterator[AskedNode]:
     with on_own_disks(software, node := coded_node(folder / "mounted")):
         fill_history(node, ROOT_KEY)
         check_history(node, ROOT_KEY)
@@ -100,7 +102,7 @@ def coded_machine(software: Software, folder: Path) -> Iterator[Node]:
 
 
 @contextmanager
-def on_own_disks(software: Software, node: Node, **settings: str) -> Iterator[None]:
+def on_own_disks(software: Software, node: AskedNode, **settings: str) -> Iterator[None]:
     """Run a node until it is healthy. Needs root: only separate file systems count as disks."""
     with ExitStack() as ending:
         for disk in node.disks:
@@ -108,7 +110,7 @@ def on_own_disks(software: Software, node: Node, **settings: str) -> Iterator[No
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g,mode=700", "none", disk], check=True)
             ending.callback(subprocess.run, ["umount", disk], check=True)
         ending.callback(node.kill)
-        node.start(software, **KEY_SETTINGS, **settings)
+        node.start(software=software, **KEY_SETTINGS, **settings)
         node.wait_until_ready()
         wait_until_healthy(node, 1)
         yield
@@ -122,14 +124,14 @@ def write_witnessed(software: Software, folder: Path) -> None:
 
 
 @contextmanager
-def witnessed_cluster(software: Software, folder: Path) -> Iterator[list[Node]]:
+def witnessed_cluster(software: Software, folder: Path) -> Iterator[list[AskedNode]]:
     first, _, witness = nodes = witnessed_nodes(folder)
     first.data.parent.mkdir()
     with ExitStack() as ending:
         for node in nodes:
             ending.callback(node.kill)
             token = None if node is first else first.say("token").strip()
-            node.start(software, *(["--witness"] if node is witness else []), token=token, **KEY_SETTINGS)
+            node.start(*(["--witness"] if node is witness else []), token=token, software=software, **KEY_SETTINGS)
             node.wait_until_ready()
         wait_until_healthy(first, 3)
         fill_history(first, ROOT_KEY)

@@ -8,12 +8,14 @@ from typing import Any
 
 import pytest
 
+from tests.harness.clients import AskedNode
+from tests.harness.software import FIRST, FOURTH, RELEASES, SECOND, THIRD, TODAY, Release, Software
+from tests.harness.waiting import eventually
 from tests.released.answers import answer, answers, clients_of, lost, of_cluster
 from tests.released.contents import OPEN_KEY, PART, UPLOADS, Keys, finish
 from tests.released.data import BACKUP, KILLED, STOPPED, unpacked
 from tests.released.features import ENCRYPTED, GUARDED, UNTIL
 from tests.released.promises import DENIED, PROMISES, delivered, promises_of
-from tests.released.software import FIRST, FOURTH, RELEASES, SECOND, THIRD, TODAY, Node, Release, Software, eventually
 
 
 @dataclass
@@ -21,7 +23,7 @@ class Opened:
     """A node of today in a directory of a release."""
 
     release: Release
-    node: Node
+    node: AskedNode
     keys: Keys
     document: dict[str, Any]  # what the release answered
     answers: dict[str, Any]  # what the node answered before any test changed something
@@ -30,7 +32,7 @@ class Opened:
 
 def open_directory(release: Release, name: str, folder: Path) -> Iterator[Opened]:
     document = unpacked(release, folder)
-    node = Node("n1", folder / ("restored" if name == BACKUP else name))
+    node = AskedNode("n1", folder / ("restored" if name == BACKUP else name))
     if name == BACKUP:
         restore(folder / BACKUP, node.data, document["keys"]["root"])
     assert "no damage was found" in TODAY.say("doctor", data=node.data)  # reads the files, and changes none
@@ -49,8 +51,8 @@ def restore(backup: Path, data: Path, root: dict[str, str], **settings: str) -> 
     assert done.returncode == 0, done.stderr
 
 
-def start(node: Node) -> None:
-    node.start(TODAY)
+def start(node: AskedNode) -> None:
+    node.start(software=TODAY)
     node.wait_until_ready()
 
 
@@ -147,7 +149,7 @@ def test_todays_software_answers_as_release_0_2_did(of_second: Opened) -> None:
 
 
 @pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
-def test_a_promise_of_release_0_2_is_kept(of_second: Opened, promise: Callable[[Node, Keys], None]) -> None:
+def test_a_promise_of_release_0_2_is_kept(of_second: Opened, promise: Callable[[AskedNode, Keys], None]) -> None:
     promise(of_second.node, of_second.keys)
 
 
@@ -178,15 +180,14 @@ def test_an_upload_of_release_0_2_is_finished_and_secrets_survive_a_rotation(of_
 def test_a_release_says_that_it_is_too_old_for_what_newer_software_left(release: Software, tmp_path: Path) -> None:
     assert release.release is not None
     unpacked(release.release, tmp_path)
-    node = Node("n1", tmp_path / STOPPED)
+    node = AskedNode("n1", tmp_path / STOPPED)
     try:
         start(node)
         eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
         eventually(lambda: "serves S3" in node.log.read_text(), 30, "the node has announced its software")
         node.kill()
-        node.start(release)
-        assert node.process is not None
-        assert node.process.wait(180) == 4  # the release may have to compile all its modules first
+        node.start(software=release)
+        assert node.ended(180) == 4  # the release may have to compile all its modules first
         assert "identity has format 2, this version of mys3d reads format 1" in node.log_tail()
         node.kill()
         start(node)

@@ -8,8 +8,9 @@ import pytest
 
 from mys3d.cli.admin_client import ask_any
 from tests.campaigns.cluster import KEYS
+from tests.harness.software import SECOND
+from tests.harness.waiting import eventually
 from tests.released.rolling import Rolling
-from tests.released.software import SECOND, eventually
 from tests.system import test_events
 from tests.system.conftest import s3_client
 

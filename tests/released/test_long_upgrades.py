@@ -12,13 +12,14 @@ import pytest
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.cluster import KEYS, SHORT_LOG
 from tests.campaigns.workload import Plan, Workload
+from tests.harness.software import FIRST, RELEASES, TODAY, Software
+from tests.harness.waiting import eventually
 from tests.released import setups
 from tests.released.answers import answers, lost
 from tests.released.contents import fill
 from tests.released.features import fill_features
 from tests.released.promises import promises_of
 from tests.released.rolling import Rolling, at
-from tests.released.software import FIRST, RELEASES, TODAY, Software, eventually
 
 pytestmark = pytest.mark.campaign
 Form = Callable[..., Rolling]

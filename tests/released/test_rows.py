@@ -14,13 +14,13 @@ from mys3d.model.usage import Quota
 from mys3d.registry import commands, entries, keys, levels
 from mys3d.registry.outcomes import Outcome
 from tests.backup.registries import ANN
+from tests.harness.software import RELEASES, SECOND, Software
 from tests.registry import conftest as make
 from tests.registry import test_links
 from tests.released.data import shapes_file_of
 from tests.released.entries import replay
 from tests.released.recording import ENTRIES_FILE
 from tests.released.shapes import record_name
-from tests.released.software import RELEASES, SECOND, Software
 
 REPLAY = """
 import json, sys

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness.software import RELEASES, ROOT, TODAY, Software
 from tests.released import records
 from tests.released.playing import Pairing, Result, Terminal, play
 from tests.released.recording import EARLIER, NAMES
-from tests.released.software import RELEASES, ROOT, TODAY, Software
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount the nodes' disks")]
 with_last_release = pytest.mark.parametrize("release", RELEASES[-1:], indirect=True, ids=str)

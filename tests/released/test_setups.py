@@ -13,11 +13,13 @@ from typing import Any
 
 import pytest
 
+from tests.harness.clients import AskedNode
+from tests.harness.software import FOURTH, THIRD, TODAY, Release, Software
+from tests.harness.waiting import eventually
 from tests.node.ownership.machine import listing
 from tests.released import setups
 from tests.released.data import unpacked
 from tests.released.setups import COMPRESSED, NOW, PLAIN, ROOT_KEY, SNAPSHOT, THEN, check_history, objects_of
-from tests.released.software import FOURTH, THIRD, TODAY, Node, Release, Software, eventually
 from tests.released.test_data import restore
 
 Start = Callable[..., None]
@@ -28,9 +30,9 @@ WITHOUT_0_13_IN_CI = [THIRD, pytest.param(FOURTH, marks=pytest.mark.campaign)]
 
 @pytest.fixture
 def start(writer: Release, tmp_path: Path) -> Iterator[Start]:
-    def launch(node: Node, *options: str) -> None:
+    def launch(node: AskedNode, *options: str) -> None:
         ending.callback(node.kill)
-        node.start(TODAY, *options, MYS3D_STATE=str(tmp_path / "state"))
+        node.start(*options, MYS3D_STATE=str(tmp_path / "state"))
 
     unpacked(writer, tmp_path)
     with ExitStack() as ending:
@@ -65,7 +67,7 @@ def test_coded_disks_are_exported(writer: Release, tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("writer", WITHOUT_0_13_IN_CI, ids=str)
 def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start, tmp_path: Path) -> None:
-    node = Node("n1", tmp_path / "restored")
+    node = AskedNode("n1", tmp_path / "restored")
     restore(tmp_path / setups.CODED_BACKUP, node.data, ROOT_KEY)
     start(node)
     node.wait_until_ready()
@@ -126,7 +128,7 @@ def test_no_command_for_a_copy_reaches_disks_that_were_upgraded_in_place(release
     with setups.coded_machine(release, tmp_path) as node, ExitStack() as ending:
         node.stop()
         copy = setups.copy_disks(node, tmp_path)
-        node.start(TODAY)
+        node.start(software=TODAY)
         node.wait_until_ready()
         check_history(node, ROOT_KEY)
         node.client(**ROOT_KEY).put_object(Bucket=PLAIN, Key="later", Body=NOW["kept"][1:])
@@ -144,12 +146,12 @@ def test_no_command_for_a_copy_reaches_disks_that_were_upgraded_in_place(release
         assert run("export", *copy.disks, tmp_path / "files")[0] == 0
         assert {path.name: path.read_bytes() for path in (tmp_path / "files" / PLAIN).iterdir()} == NOW
         ending.callback(copy.kill)
-        copy.start(TODAY)
+        copy.start(software=TODAY)
         copy.wait_until_ready()
         check_history(copy, ROOT_KEY)
         copy.stop()
         assert run("recover", "--yes", "--data", copy.data)[0] == 0
         assert list(map(listing, node.disks)) == before
-        node.start(TODAY)
+        node.start(software=TODAY)
         node.wait_until_ready()
         assert objects_of(node.client(**ROOT_KEY), PLAIN) == NOW | {"later": NOW["kept"][1:]}

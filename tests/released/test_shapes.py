@@ -12,9 +12,9 @@ import pytest
 from mys3d import __version__
 from mys3d.registry.commands import Command, Proposal
 from mys3d.registry.levels import FROZEN, LEVEL
+from tests.harness.software import RELEASES, ROOT
 from tests.released.data import shapes_file_of
 from tests.released.shapes import ONE_OF, record_name, shapes_of, unguarded_changes
-from tests.released.software import RELEASES, ROOT
 
 LAST = RELEASES[-1]
 # Changes since the last release that the tables cannot see, each with the code that waits for the present level.

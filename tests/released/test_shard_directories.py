@@ -8,7 +8,9 @@ import trio
 from mys3d.blobs.identity import cluster_of
 from mys3d.blobs.store import BlobStore, Folder
 from tests.blobs.sharded import shard_of
-from tests.released.software import FIRST, SECOND, Node, Software, eventually
+from tests.harness.clients import AskedNode
+from tests.harness.software import FIRST, SECOND, Software
+from tests.harness.waiting import eventually
 
 
 async def add_shard(folder: Path) -> None:
@@ -23,16 +25,16 @@ def files_in(folder: Path) -> dict[Path, tuple[int, bytes]]:
 @pytest.mark.slow
 @pytest.mark.parametrize("release", [FIRST, SECOND], indirect=True, ids=str)
 def test_a_release_leaves_a_directory_with_shards_alone(release: Software, tmp_path: Path) -> None:
-    node = Node("n1", tmp_path / "n1")
+    node = AskedNode("n1", tmp_path / "n1")
     folder = node.data / "blobs"
     state = {} if release.release == FIRST else {"MYS3D_STATE": str(tmp_path / "state")}
     try:
-        node.start(release, **state)
+        node.start(software=release, **state)
         node.wait_until_ready()
         node.stop()
         trio.run(add_shard, folder)
         before = files_in(folder)
-        node.start(release, **state)
+        node.start(software=release, **state)
         eventually(lambda: not node.is_running, 120, "the release refuses to start")
         assert node.process.returncode != 0 and "(format 4)" in node.log_tail()
     finally:

@@ -9,13 +9,14 @@ from pathlib import Path
 import pytest
 
 from mys3d.node.ownership.stamps import read_stamp
+from tests.harness.clients import AskedNode
 from tests.harness.clocks import shifted_clock
 from tests.harness.disks import NotHere
+from tests.harness.software import FOURTH, TODAY
 from tests.released import tiered
 from tests.released.answers import lost
 from tests.released.data import unpacked
 from tests.released.setups import ROOT_KEY
-from tests.released.software import FOURTH, TODAY, Node
 from tests.released.test_data import restore
 from tests.released.tiered import LOGS, NOW, TIERED, TIERED_BACKUP
 
@@ -24,12 +25,12 @@ each_source = pytest.mark.parametrize("source", [TIERED, TIERED_BACKUP])
 
 
 @contextmanager
-def started(source: str, folder: Path, **settings: str) -> Iterator[Node]:
+def started(source: str, folder: Path, **settings: str) -> Iterator[AskedNode]:
     """A node on the unpacked disks, or restored from their backup."""
-    node = tiered.node_in(folder) if source == TIERED else Node("n1", folder / "restored")
+    node = tiered.node_in(folder) if source == TIERED else AskedNode("n1", folder / "restored")
     if source == TIERED_BACKUP:
         restore(folder / TIERED_BACKUP, node.data, ROOT_KEY, **settings)
-    node.start(TODAY, **settings)
+    node.start(software=TODAY, **settings)
     try:
         node.wait_until_ready()
         yield node

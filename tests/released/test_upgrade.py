@@ -7,12 +7,13 @@ from mys3d.cli.admin_client import ask_any
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.cluster import BUCKET, KEYS
 from tests.campaigns.workload import Plan, Workload
+from tests.harness.software import FIRST, FOURTH, SECOND, TODAY
+from tests.harness.waiting import eventually
 from tests.released import tiered
 from tests.released.answers import answer
 from tests.released.features import PUT_ONLY
 from tests.released.rolling import Rolling, at
 from tests.released.setups import check_history, fill_history
-from tests.released.software import FIRST, FOURTH, SECOND, TODAY, eventually
 from tests.system.conftest import s3_client
 
 LOOKED_AT = b"more than the log carries " * 1000

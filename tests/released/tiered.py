@@ -8,9 +8,11 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
+from tests.harness.clients import READY_SECONDS, AskedNode
+from tests.harness.software import Software
+from tests.harness.waiting import eventually
 from tests.released.contents import BLOB, MIB, put
 from tests.released.setups import ROOT_KEY, objects_of, on_own_disks
-from tests.released.software import READY_SECONDS, Node, Software, eventually
 
 TIERED: Final = "tiered"  # the folder of the four disks
 TIERED_BACKUP: Final = "tiered-backup"
@@ -25,9 +27,9 @@ NOW: Final = THEN | {"app.log": b"".join(PIECES)}
 BEFORE_THE_ATTACK: Final = {"precious": BLOB[3:30_000]}
 
 
-def node_in(folder: Path) -> Node:
+def node_in(folder: Path) -> AskedNode:
     disks = tuple(folder / TIERED / name for name in ("ssd1", "ssd2", "hdd1", "hdd2"))
-    return Node("n1", disks[0], disks=disks)
+    return AskedNode("n1", disks[0], disks=disks)
 
 
 def write(software: Software, folder: Path) -> dict[str, Any]:
@@ -45,7 +47,7 @@ def write(software: Software, folder: Path) -> dict[str, Any]:
     return {"written_at": int(time.time()), "snapshots": snapshots}
 
 
-def fill(node: Node, root_key: dict[str, str]) -> None:
+def fill(node: AskedNode, root_key: dict[str, str]) -> None:
     root = node.client(**root_key)
     root.create_bucket(Bucket=LOGS)
     for key in ("small", "large"):
@@ -62,7 +64,7 @@ def fill(node: Node, root_key: dict[str, str]) -> None:
     eventually(lambda: _attacked(node)["alarm"], READY_SECONDS, "the alarm is raised")
 
 
-def check(node: Node, root_key: dict[str, str]) -> None:
+def check(node: AskedNode, root_key: dict[str, str]) -> None:
     root = node.client(**root_key)
     assert objects_of(root, LOGS) == NOW
     assert objects_of(root, f"sthree-{LOGS}--{LOCKED}") == THEN
@@ -72,5 +74,5 @@ def check(node: Node, root_key: dict[str, str]) -> None:
     assert objects_of(root, held["read_as"]) == BEFORE_THE_ATTACK
 
 
-def _attacked(node: Node) -> Any:
+def _attacked(node: AskedNode) -> Any:
     return node.ask("snapshot-list", bucket=ATTACKED)["buckets"][0]

@@ -28,6 +28,7 @@ from mys3d.ports import Ports
 from mys3d.registry import keys, queries, references
 from mys3d.registry.commands import ChangeSettings, JoinMember, PutCredential, SetCompression
 from mys3d.registry.invariants import violations
+from tests.harness import waiting
 from tests.simulation import papers, rocks
 from tests.simulation.appends import Appender, SizedBodies
 from tests.simulation.archive import Archive, attempt
@@ -541,8 +542,7 @@ def told(error: BaseException) -> str:
 
 async def until(is_true: Callable[[], bool], seconds: float, every: float = 0.05) -> None:
     """Wait for a condition. Raises Unavailable when it does not come true."""
-    with trio.move_on_after(seconds):
-        while not is_true():  # noqa: ASYNC110 # looks at disks and rows, which have no event
-            await trio.sleep(every)
-        return
-    raise Unavailable(f"{getattr(is_true, '__name__', 'it')} was not so within {seconds} s")
+    try:
+        await waiting.until(is_true, seconds, pause=every)
+    except waiting.NotInTime as error:
+        raise Unavailable(f"{getattr(is_true, '__name__', 'it')} was not so within {seconds} s") from error

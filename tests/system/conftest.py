@@ -1,16 +1,11 @@
 """Real processes on free ports, spoken to by real clients."""
 
-import json
-import os
 import random
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
-import time
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -22,27 +17,10 @@ from botocore.config import Config
 from mys3d.cli.admin_client import ask_any
 from mys3d.cli.failure import Exit, Failure
 from tests.free_ports import free_port_run
-
-START_SECONDS = 180.0  # on a machine that is busy with other things
-
-
-def eventually(statement: Callable[[], Any], seconds: float, what: str, pause: float = 0.05) -> Any:
-    """Return the first true answer of `statement`; fail naming `what` when none came in time."""
-    deadline = time.monotonic() + seconds
-    while True:
-        is_late = time.monotonic() >= deadline  # before the look, which may itself be slow
-        answer = statement()
-        if answer:
-            return answer
-        assert not is_late, f"not within {seconds} s: {what}"
-        time.sleep(pause)
-
-
-def clean_environment() -> dict[str, str]:
-    """The environment without anything that would configure a client or a node from outside, but where notes go."""
-    prefixes = ("AWS_", "MYS3D_", "S3_", "DB_BOLT", "MINIO_")
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(prefixes)}
-    return kept | {name: os.environ[name] for name in ("MYS3D_STATE", "MYS3D_GATEWAYS") if name in os.environ}
+from tests.harness.disks import LoopDisk, NotHere
+from tests.harness.nodes import Node
+from tests.harness.software import TODAY, Software, clean_environment
+from tests.harness.waiting import eventually
 
 
 def s3_client(endpoint: str, access_key: str, secret_key: str, **options: Any) -> Any:
@@ -61,10 +39,12 @@ def s3_client(endpoint: str, access_key: str, secret_key: str, **options: Any) -
 class DevCluster:
     """A running `mys3d dev`."""
 
-    process: subprocess.Popen[bytes]
-    data: Path
-    ready_file: Path
-    facts: dict[str, Any] = field(default_factory=dict)
+    supervisor: Node
+    facts: dict[str, Any]
+
+    @property
+    def data(self) -> Path:
+        return self.supervisor.data
 
     @property
     def names(self) -> list[str]:
@@ -100,60 +80,18 @@ class DevCluster:
         }
 
     def stop(self) -> None:
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGINT)
-            try:
-                self.process.wait(30)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait(10)
-                raise
-        self.process.communicate()  # and close its standard input
+        self.supervisor.interrupt()
 
 
 def run_mys3d(*words: str, timeout: float = 60, given: str = "") -> subprocess.CompletedProcess[str]:
     """`given`: on standard input."""
-    return subprocess.run(
-        [sys.executable, "-m", "mys3d", *words],
-        env=clean_environment(),
-        capture_output=True,
-        text=True,
-        timeout=timeout,
-        check=False,
-        input=given,
-    )
+    return TODAY.run(*words, timeout=timeout, given=given)
 
 
-def start_dev(
-    data: Path, port: int, nodes: int = 3, program: Sequence[str] = (sys.executable, "-m", "mys3d"), **settings: str
-) -> DevCluster:
+def start_dev(data: Path, port: int, nodes: int = 3, software: Software = TODAY, **settings: str) -> DevCluster:
     """Start `mys3d dev` and return once every node serves. `settings` go into its environment."""
-    ready_file = data.parent / f"{data.name}.ready.json"
-    ready_file.unlink(missing_ok=True)
-    words = ["dev", "--nodes", str(nodes), "--data", str(data), "--port", str(port), "--ready-file", str(ready_file)]
-    words += ["--until-stdin-closes"]
-    log = (data.parent / f"{data.name}.dev.log").open("ab")
-    with log:
-        process = subprocess.Popen(
-            [*program, *words],
-            env=clean_environment() | settings,
-            stdout=log,
-            stderr=log,
-            stdin=subprocess.PIPE,  # the nodes end with the tests, however those end
-        )
-    cluster = DevCluster(process, data, ready_file)
-
-    def is_ready() -> bool:
-        assert process.poll() is None, f"mys3d dev ended: {Path(log.name).read_text()}"
-        return ready_file.exists()
-
-    try:
-        eventually(is_ready, START_SECONDS, "every node of mys3d dev serves")
-    except AssertionError:
-        cluster.stop()
-        raise
-    cluster.facts = json.loads(ready_file.read_text())
-    return cluster
+    supervisor = Node("mys3d dev", data, port, software, log_file=data.parent / f"{data.name}.dev.log")
+    return DevCluster(supervisor, supervisor.start_dev(nodes, **settings))
 
 
 @pytest.fixture(scope="package")
@@ -194,24 +132,18 @@ def bucket(shared_cluster: DevCluster) -> str:
 @pytest.fixture
 def loop_disk(tmp_path: Path) -> Iterator[Callable[..., Path]]:
     """Mount a file system of so many bytes on a loop device, which needs root; it is unmounted at the end."""
-    mounted: list[Path] = []
+    disks: list[LoopDisk] = []
 
     def mount(size: int, kind: str = "ext4") -> Path:
-        image, folder = tmp_path / f"image{len(mounted)}", tmp_path / f"disk{len(mounted)}"
-        folder.mkdir()
-        with image.open("wb") as file:
-            file.truncate(size)
         try:
-            subprocess.run([f"mkfs.{kind}", "-q", str(image)], check=True, capture_output=True)
-            subprocess.run(["mount", "-o", "loop", str(image), str(folder)], check=True, capture_output=True)
-        except (OSError, subprocess.CalledProcessError) as error:
-            pytest.skip(f"a loop device cannot be mounted here: {error}")
-        mounted.append(folder)
-        return folder
+            disks.append(LoopDisk(tmp_path / f"image{len(disks)}", tmp_path / f"disk{len(disks)}", size, kind))
+        except NotHere as reason:
+            pytest.skip(str(reason))
+        return disks[-1].folder
 
     yield mount
-    for folder in mounted:
-        subprocess.run(["umount", str(folder)], check=True)
+    for disk in disks:
+        disk.unmount()
 
 
 @pytest.fixture(scope="session")

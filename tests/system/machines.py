@@ -8,9 +8,6 @@ import json
 import os
 import shlex
 import shutil
-import signal
-import subprocess
-import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -22,8 +19,10 @@ from mys3d.cli.nodes import read_node
 from mys3d.cli.root import root
 from mys3d.cli.suggestions import COMMAND
 from tests.free_ports import free_port_run
-from tests.released.software import TODAY, Software
-from tests.system.conftest import START_SECONDS, eventually, s3_client
+from tests.harness.nodes import START_SECONDS, Node
+from tests.harness.software import TODAY, Software
+from tests.harness.waiting import eventually
+from tests.system.conftest import s3_client
 
 ACCESS_KEY, SECRET_KEY, BUCKET = "ROOTKEY", "root-secret-key", "kept"
 SETTINGS = {"MYS3D_GC_PERIOD_MS": "1000", "MYS3D_DEAD_AFTER_MS": "5000", "MYS3D_GATEWAYS": "0"}
@@ -55,50 +54,20 @@ def done(*words: object) -> str:
     return result.output
 
 
-@dataclass
-class Machine:
-    """Its environment says where it listens and where its node lives, as that of a service does."""
+class Machine(Node):
+    """Its settings say where it listens and where its node lives, as those of a service do."""
 
-    name: str
-    home: Path
-    port: int
-    environment: dict[str, str] = field(default_factory=dict)
-    software: Software = TODAY
-    process: subprocess.Popen[bytes] | None = None
-
-    @property
-    def data(self) -> Path:
-        return self.home / "node data"
+    def __init__(self, name: str, home: Path, port: int) -> None:
+        super().__init__(name, home / "node data", port, log_file=home / "log")
+        self.home = home
+        self.settings = SETTINGS | {
+            "MYS3D_DATA": str(self.data), "MYS3D_STATE": str(home / "state"), "MYS3D_PORT": str(port),
+            "MYS3D_BIND": "127.0.0.1", "MYS3D_ADVERTISE": "127.0.0.1",
+            "MYS3D_ACCESS_KEY": ACCESS_KEY, "MYS3D_SECRET_KEY": SECRET_KEY,
+        }  # fmt: skip
 
     def launch(self, *words: object, given: str = "") -> None:
-        assert self.process is None, f"{self.name} runs already"
-        own = {"MYS3D_DATA": str(self.data), "MYS3D_STATE": str(self.home / "state"), "MYS3D_PORT": str(self.port)}
-        own |= {"MYS3D_BIND": "127.0.0.1", "MYS3D_ADVERTISE": "127.0.0.1"}
-        own |= {"MYS3D_ACCESS_KEY": ACCESS_KEY, "MYS3D_SECRET_KEY": SECRET_KEY}
-        self.home.mkdir(parents=True, exist_ok=True)
-        guard = ["setpriv", "--pdeathsig", "KILL"] if shutil.which("setpriv") else []
-        with (self.home / "log").open("wb") as log:
-            self.process = subprocess.Popen(
-                [*guard, sys.executable, "-m", "mys3d", *map(str, words)],
-                env=self.software.environment() | SETTINGS | own | self.environment,
-                cwd=self.home, stdin=subprocess.PIPE, stdout=log, stderr=log,
-            )  # fmt: skip
-        assert self.process.stdin is not None
-        self.process.stdin.write(given.encode())
-        self.process.stdin.close()
-
-    def log(self) -> str:
-        return (self.home / "log").read_text(errors="replace")
-
-    def wait_until_logged(self, words: str) -> str:
-        def is_logged() -> bool:
-            assert self.process is not None
-            has_ended = self.process.poll() is not None
-            assert words in self.log() or not has_ended, f"{self.name} has ended:\n{self.log()}"
-            return words in self.log()
-
-        eventually(is_logged, START_SECONDS, f"{self.name} logs {words!r}")
-        return self.log()
+        super().launch(*words, given=given, cwd=self.home)
 
     def serve(self, *words: object, given: str = "") -> None:
         """Type a command that runs a node, and wait until it serves."""
@@ -108,22 +77,8 @@ class Machine:
     def refused(self, *words: object, given: str = "") -> str:
         """Type a command that would run a node and has to fail; return what it printed."""
         self.launch(*words, given=given)
-        assert self.ended() != 0, self.log()
-        return self.log()
-
-    def ended(self) -> int:
-        assert self.process is not None
-        code = self.process.wait(START_SECONDS)
-        self.process = None
-        return code
-
-    def stop(self, number: signal.Signals = signal.SIGTERM) -> None:
-        if self.process is not None:
-            self.process.send_signal(number)
-            self.ended()
-
-    def kill(self) -> None:
-        self.stop(signal.SIGKILL)
+        assert self.ended(START_SECONDS) != 0, self.output()
+        return self.output()
 
     def reinstall(self) -> None:
         self.kill()
@@ -146,10 +101,10 @@ class Machine:
         return found
 
     def wait_until(self, statement: Callable[[dict[str, Any]], Any], what: str) -> None:
-        try:
-            eventually(lambda: (status := self.status()) and statement(status), 120, what, 0.3)
-        except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.ask('status').output}\n{self.log()[-3000:]}") from error
+        def explain() -> str:
+            return f"{self.ask('status').output}\n{self.output()[-3000:]}"
+
+        eventually(lambda: (status := self.status()) and statement(status), 120, what, 0.3, explain=explain)
 
     def wait_until_whole(self, *names: str) -> None:
         """Until exactly these are the members, and each holds and votes as it should."""

@@ -13,7 +13,8 @@ import urllib3
 
 from tests.clients.cache import conda
 from tests.free_ports import free_port_run
-from tests.system.conftest import DevCluster, eventually, start_dev
+from tests.harness.waiting import eventually
+from tests.system.conftest import DevCluster, start_dev
 from tests.system.test_encryption import files_with
 from tests.web.certificates import write_pair
 

@@ -13,7 +13,9 @@ from typing import Any
 import pytest
 
 from mys3d.model.snapshots import BUCKET_PREFIX
-from tests.system.conftest import DevCluster, free_port_run, start_dev
+from tests.free_ports import free_port_run
+from tests.harness.nodes import TIED_TO_PIPE, Node
+from tests.system.conftest import DevCluster, start_dev
 
 SAVED = {"saved/small": b"only in the snapshot", "saved/in-parts": b"0123456789" * 900_000}
 
@@ -61,16 +63,11 @@ def doomed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DevCluster]:
 
 
 @contextmanager
-def running(tools: Any, data: Path, log: Path, *words: str) -> Iterator[None]:
+def running(data: Path, log: Path, *words: str) -> Iterator[None]:
     """One node, from when it serves, or has begun to."""
-    program = [sys.executable, "-m", "mys3d", "start", "--data", str(data), "--until-stdin-closes", *words]
-    with log.open("wb") as sink:
-        node = subprocess.Popen(program, env=tools.clean_environment(), stdin=subprocess.PIPE, stdout=sink, stderr=sink)
-    try:
+    with Node(data.name, data, 0, log_file=log) as node:  # it listens where it did before
+        node.launch("start", "--data", data, TIED_TO_PIPE, *words)
         yield
-    finally:
-        node.kill()
-        node.communicate(timeout=10)
 
 
 @pytest.mark.slow
@@ -98,7 +95,7 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
     words = ["restore", str(tmp_path / "backup"), "--data", str(data), "--port", port, "--bind", "127.0.0.1", "--yes"]
     program, environment = [sys.executable, "-m", "mys3d"], tools.clean_environment() | secrets
     subprocess.run([*program, *words], env=environment, check=True, timeout=120, stdin=subprocess.DEVNULL)
-    with running(tools, data, tmp_path / "log"):
+    with running(data, tmp_path / "log"):
         tools.eventually(lambda: "serves S3" in (tmp_path / "log").read_text(), 60, "it serves")
         url = f"http://127.0.0.1:{port}"
         assert picture(tools.s3_client(url, facts["access_key"], facts["secret_key"])) == before
@@ -120,7 +117,7 @@ def test_a_survivor_continues_with_all_it_holds_and_refuses_the_others(doomed: A
     doomed.stop()
     done = tools.run_mys3d("recover", "--data", str(doomed.data / "n3"), "--yes")
     assert done.returncode == 0, done.stderr
-    with running(tools, doomed.data / "n3", tmp_path / "n3"), running(tools, doomed.data / "n1", tmp_path / "n1"):
+    with running(doomed.data / "n3", tmp_path / "n3"), running(doomed.data / "n1", tmp_path / "n1"):
         tools.eventually(lambda: "serves S3" in (tmp_path / "n3").read_text(), 60, "it serves")
         assert picture(doomed.client("n3")) == before
         assert in_snapshot(doomed.client("n3"), "tuesday") == SAVED

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.free_ports import free_port_run
-from tests.system.conftest import DevCluster, eventually, start_dev
+from tests.harness.waiting import eventually
+from tests.system.conftest import DevCluster, start_dev
 
 
 def busy_times(cluster: DevCluster) -> set[int]:

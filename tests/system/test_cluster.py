@@ -1,8 +1,7 @@
 """Forming, growing and breaking a cluster of real processes."""
 
 import json
-import subprocess
-import sys
+import signal
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -12,32 +11,28 @@ from urllib.request import Request, urlopen
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from tests.system.conftest import START_SECONDS, DevCluster, free_port_run, start_dev
+from tests.free_ports import free_port_run
+from tests.harness.nodes import START_SECONDS, TIED_TO_PIPE, Node
+from tests.system.conftest import DevCluster, start_dev
 
 
-def start(words: list[str], log: Path, environment: dict[str, str]) -> subprocess.Popen[bytes]:
-    with log.open("ab") as sink:
-        return subprocess.Popen(
-            [sys.executable, "-m", "mys3d", *words, "--until-stdin-closes"],
-            env=environment | {"MYS3D_BIND": "127.0.0.1"},
-            stdout=sink,
-            stderr=sink,
-            stdin=subprocess.PIPE,
-        )
+def start(data: Path, port: int, *words: str, **settings: str) -> Node:
+    node = Node(data.name, data, port)
+    node.launch(*words, "--data", data, "--port", port, TIED_TO_PIPE, MYS3D_BIND="127.0.0.1", **settings)
+    return node
 
 
 @pytest.mark.slow
 def test_three_directories_form_a_cluster_by_start_and_join(tools: Any, tmp_path: Path) -> None:
     port = tools.free_port_run()
-    environment = tools.clean_environment() | {
+    settings = {
         "MYS3D_ACCESS_KEY": "ROOTKEY",
         "MYS3D_SECRET_KEY": "root-secret-key",
         "MYS3D_METRICS_TOKEN": "scrape-token",
     }
-    processes: list[subprocess.Popen[bytes]] = []
+    nodes: list[Node] = []
     try:
-        first = ["start", "--data", str(tmp_path / "a"), "--port", str(port), "--zone", "home"]
-        processes.append(start(first, tmp_path / "a.log", environment))
+        nodes.append(start(tmp_path / "a", port, "start", "--zone", "home", **settings))
         client = tools.s3_client(f"http://127.0.0.1:{port}", "ROOTKEY", "root-secret-key")
         tools.eventually(lambda: answers(client), START_SECONDS, "the first node serves")
         client.create_bucket(Bucket="grown")
@@ -45,26 +40,23 @@ def test_three_directories_form_a_cluster_by_start_and_join(tools: Any, tmp_path
         for number, name in enumerate(["b", "c"], start=1):
             token = tools.run_mys3d("token", "--data", str(tmp_path / "a")).stdout.strip()
             assert token.count("\n") == 0
-            words = ["join", token, "--data", str(tmp_path / name), "--zone", name, "--port", str(port + 10 * number)]
-            processes.append(start(words, tmp_path / f"{name}.log", tools.clean_environment()))
+            nodes.append(start(tmp_path / name, port + 10 * number, "join", token, "--zone", name))
             grown = partial(has_copies, tools, tmp_path / "a", number + 1)
             tools.eventually(grown, START_SECONDS, f"{number + 1} copies", 0.2)
         metrics = scraped(port + 1, "scrape-token")
         assert 'mys3d_s3_requests_total{operation="PutObject",status="200"} 1.0' in metrics
         assert "mys3d_raft_is_leader 1.0" in metrics
-        processes[0].kill()
-        processes[0].communicate()
+        nodes[0].kill()
         other = tools.s3_client(
             f"http://127.0.0.1:{port + 20}", "ROOTKEY", "root-secret-key", retries={"max_attempts": 5}
         )
         tools.eventually(lambda: answers(other), START_SECONDS, "the others serve without the first")
         assert other.get_object(Bucket="grown", Key="early")["Body"].read() == b"one copy" * 1000
         other.put_object(Bucket="grown", Key="late", Body=b"two nodes are a majority of three")
-        move_one_then_all(tools, tmp_path, processes)
+        move_one_then_all(tools, tmp_path, nodes)
     finally:
-        for process in processes:
-            process.kill()
-            process.communicate()
+        for node in nodes:
+            node.kill()
 
 
 def scraped(admin_port: int, token: str) -> str:
@@ -74,20 +66,19 @@ def scraped(admin_port: int, token: str) -> str:
         return str(response.read().decode())
 
 
-def move_one_then_all(tools: Any, folder: Path, processes: list[subprocess.Popen[bytes]]) -> None:
+def move_one_then_all(tools: Any, folder: Path, nodes: list[Node]) -> None:
     """Node a comes back at another port; then all three do, and only a's new address is known."""
 
     def move(name: str, port: int, *words: str) -> Any:
-        started = ["start", "--data", str(folder / name), "--port", str(port), *words]
-        processes.append(start(started, folder / f"{name}.log", tools.clean_environment()))
+        nodes.append(start(folder / name, port, "start", *words))
         return tools.s3_client(f"http://127.0.0.1:{port}", "ROOTKEY", "root-secret-key", retries={"max_attempts": 5})
 
     first = move("a", tools.free_port_run(1))
     tools.eventually(lambda: answers(first), START_SECONDS, "the first node serves at another port")
-    for process in processes:
-        process.terminate()
-    for process in processes:
-        process.wait(60)
+    for node in nodes:
+        node.send(signal.SIGTERM)
+    for node in nodes:
+        node.ended(60)
     port = tools.free_port_run()
     clients = [move("a", port)]
     facts = tools.eventually(partial(written, folder / "a" / "node.json"), START_SECONDS, "the first node listens")
@@ -155,7 +146,7 @@ def test_a_restarted_cluster_has_everything(tools: Any, cluster: Any) -> None:
     port = int(cluster.node("n1")["s3"].rsplit(":", 1)[1])
     cluster.stop()
     again = tools.start_dev(cluster.data, port)
-    cluster.process = again.process
+    cluster.supervisor = again.supervisor
     assert again.facts["access_key"] == cluster.facts["access_key"]
     for name in again.names:
         assert again.client(name).get_object(Bucket="demo", Key="kept")["Body"].read() == b"over the night"

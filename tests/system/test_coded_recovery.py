@@ -11,7 +11,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from mys3d.cli.failure import Exit
-from tests.system.conftest import eventually, s3_client
+from tests.harness.waiting import eventually
+from tests.system.conftest import s3_client
 from tests.system.machines import ACCESS_KEY, BUCKET, SECRET_KEY, Machine, Site, done, suggested, typed
 
 pytestmark = pytest.mark.slow

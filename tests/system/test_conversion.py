@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from tests.system.conftest import eventually
+from tests.harness.waiting import eventually
 from tests.system.machines import BUCKET, Site, done
 from tests.system.test_coded_recovery import blobs_of, coded_cluster, site, wait_until_coded  # noqa: F401 # a fixture
 

@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from tests.system.conftest import clean_environment
+from tests.harness.nodes import Node
+from tests.harness.software import clean_environment
 
 OBJECTS_COUNT = 40
 
@@ -20,24 +21,10 @@ def joined(cluster: Any, name: str, port: int, data: Path) -> Iterator[None]:
     """A further node, by the commands that an operator types."""
     token = cluster.command("token")
     assert token.returncode == 0, token.stderr
-    words = ["join", "-", "--data", str(data), "--port", str(port), "--bind", "127.0.0.1", "--advertise", "127.0.0.1"]
-    with (
-        (data.parent / f"{name}.log").open("wb") as log,
-        subprocess.Popen(
-            [sys.executable, "-m", "mys3d", *words],
-            env=clean_environment() | {"MYS3D_NAME": name},
-            stdin=subprocess.PIPE,
-            stdout=log,
-            stderr=log,
-        ) as process,
-    ):
-        assert process.stdin is not None
-        process.stdin.write(token.stdout.encode())
-        process.stdin.close()
-        try:
-            yield
-        finally:
-            process.kill()
+    words = ["join", "-", "--data", data, "--port", port, "--bind", "127.0.0.1", "--advertise", "127.0.0.1"]
+    with Node(name, data, port, log_file=data.parent / f"{name}.log") as node:
+        node.launch(*words, given=token.stdout, MYS3D_NAME=name)
+        yield
 
 
 def states(cluster: Any) -> dict[str, str]:
@@ -94,7 +81,6 @@ def test_from_a_dead_node_and_a_new_one_down_to_a_single_node_nothing_is_lost(to
         verify()
     finally:
         cluster.stop()
-        cluster.process.stdin.close()
 
 
 def run_leave(data: Path) -> subprocess.CompletedProcess[str]:

@@ -4,14 +4,9 @@ Needs root: the directory that fails is an ext4 file system on a loop device, sh
 every call on it fails with EIO.
 """
 
-import fcntl
 import hashlib
 import json
-import os
 import random
-import struct
-import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -21,20 +16,13 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from mys3d.health.troubles import Trouble
 from mys3d.limits import KIB, MIB
-
-EXT4_SHUTDOWN = 0x8004587D
-WITHOUT_FLUSHING = 2
+from tests.harness.disks import shut_down
+from tests.harness.nodes import Node
 
 
 @pytest.fixture
 def doomed_disk(loop_disk: Callable[[int], Path]) -> Path:
     return loop_disk(600 * MIB)
-
-
-def shut_down(folder: Path) -> None:
-    fd = os.open(folder, os.O_RDONLY)
-    fcntl.ioctl(fd, EXT4_SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
-    os.close(fd)
 
 
 class Nodes:
@@ -43,7 +31,7 @@ class Nodes:
     def __init__(self, tools: Any, folder: Path, doomed: Path) -> None:
         self.tools, self.folder = tools, folder
         self.port = tools.free_port_run()
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.nodes = {name: Node(name, folder / name, self.port + 10 * number) for number, name in enumerate("abc")}
         self.blobs = {"c": f"{doomed / 'blobs'}=2GB,{folder / 'sound'}=1GB"}
 
     def client(self, number: int) -> Any:
@@ -53,20 +41,8 @@ class Nodes:
         )
 
     def start(self, name: str, token: str | None = None) -> None:
-        number = "abc".index(name)
-        words = ["start"] if token is None else ["join", token]
-        words += ["--data", str(self.folder / name), "--port", str(self.port + 10 * number), "--bind", "127.0.0.1"]
-        words += ["--zone", name, "--name", name] + (["--blobs", self.blobs[name]] if name in self.blobs else [])
-        environment = self.tools.clean_environment()
-        environment |= {"MYS3D_ACCESS_KEY": "ROOTKEY", "MYS3D_SECRET_KEY": "root-secret-key"}
-        with (self.folder / f"{name}.log").open("ab") as log:
-            self.processes[name] = subprocess.Popen(
-                [sys.executable, "-m", "mys3d", *words, "--until-stdin-closes"],
-                env=environment,
-                stdout=log,
-                stderr=log,
-                stdin=subprocess.PIPE,
-            )
+        options = ["--blobs", self.blobs[name]] if name in self.blobs else []
+        self.nodes[name].start(*options, token=token, MYS3D_ACCESS_KEY="ROOTKEY", MYS3D_SECRET_KEY="root-secret-key")
 
     def form(self) -> None:
         self.start("a")
@@ -99,9 +75,8 @@ class Nodes:
         return found
 
     def end(self) -> None:
-        for process in self.processes.values():
-            process.kill()
-            process.communicate()  # and close its standard input
+        for node in self.nodes.values():
+            node.kill()
 
 
 def put_some(client: Any, first: int, count: int) -> dict[str, bytes]:
@@ -141,6 +116,6 @@ def test_a_disk_that_fails_under_a_node_costs_no_request_and_its_blobs_come_back
         assert doomed["offline"]
         assert (sound["offline"], sound["blobs_count"]) == ("", len(bodies))
         check(nodes.client(2), bodies)
-        assert nodes.processes["c"].poll() is None
+        assert nodes.nodes["c"].is_running
     finally:
         nodes.end()

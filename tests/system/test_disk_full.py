@@ -17,6 +17,7 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
 from mys3d.limits import KIB, MIB
+from tests.harness.waiting import eventually
 
 SIZE = 400 * MIB
 RECOVERY_SECONDS = 10.0
@@ -72,11 +73,14 @@ class Client:
 
     def put_until_taken(self, seconds: float) -> float:
         """Return after how many seconds a PUT was taken; fail after `seconds`."""
+
+        def is_taken() -> bool:
+            status = self.put(4 * KIB)
+            assert status == 200 or status in REFUSALS, status
+            return status == 200
+
         began = time.monotonic()
-        while (status := self.put(4 * KIB)) != 200:
-            assert status in REFUSALS, status
-            assert time.monotonic() - began < seconds, f"no PUT was taken within {seconds} s of room coming back"
-            time.sleep(0.2)
+        eventually(is_taken, seconds, "a PUT is taken after room came back", 0.2)
         return time.monotonic() - began
 
     def delete_one(self) -> None:

@@ -18,7 +18,10 @@ from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
 from mys3d.consensus.store import RocksStore
 from mys3d.registry import queries
-from tests.system.conftest import DevCluster, clean_environment, eventually, free_port_run, start_dev
+from tests.free_ports import free_port_run
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
+from tests.system.conftest import DevCluster, start_dev
 from tests.system.test_backup import running
 
 pytestmark = pytest.mark.campaign
@@ -122,7 +125,7 @@ def test_objects_outlive_rotation_restore_and_recovery_and_no_file_has_a_secret(
     subprocess.run([sys.executable, "-m", "mys3d", *words, "--yes"], env=environment, check=True, timeout=120)
     assert tools.run_mys3d("recover", "--data", str(cluster.data / "n3"), "--yes").returncode == 0
     for data, url in ((tmp_path / "new", f"http://127.0.0.1:{port}"), (cluster.data / "n3", cluster.node("n3")["s3"])):
-        with running(tools, data, tmp_path / "log"):
+        with running(data, tmp_path / "log"):
             eventually(lambda: "serves S3" in (tmp_path / "log").read_text(), 60, "it serves")
             check(tools.s3_client(url, *root))
     assert files_with(tmp_path, *secrets) == []

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.conftest import eventually
+from tests.harness.waiting import eventually
 from tests.system.machines import Site, done
 from tests.system.test_coded_recovery import put_large, site
 

@@ -13,9 +13,10 @@ from typing import Any
 
 import pytest
 
+from tests.harness.clients import AskedNode
+from tests.harness.software import TODAY
+from tests.harness.waiting import eventually
 from tests.node.gateways.running import KEYS, running
-from tests.released.software import TODAY, Node
-from tests.system.conftest import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -97,8 +98,8 @@ def test_callers_are_named_through_a_gateway_a_proxy_and_the_command_line(tmp_pa
 
 
 def test_sequencers_rise_from_minios_through_a_restore_and_a_recovery(tmp_path: Path, hook: Hook) -> None:
-    def start(node: Node) -> Any:
-        node.start(TODAY, MYS3D_ACCESS_KEY=KEYS[0], MYS3D_SECRET_KEY=KEYS[1])
+    def start(node: AskedNode) -> Any:
+        node.start(software=TODAY, MYS3D_ACCESS_KEY=KEYS[0], MYS3D_SECRET_KEY=KEYS[1])
         node.wait_until_ready()
         return node.client(*KEYS)
 
@@ -107,7 +108,7 @@ def test_sequencers_rise_from_minios_through_a_restore_and_a_recovery(tmp_path: 
         sequencers.extend(hook.record_of(each)["s3"]["object"]["sequencer"] for each in answers)
 
     sequencers = [f"{time.time_ns():X}"]  # as MinIO makes them
-    lost, restored = Node("n1", tmp_path / "lost"), Node("n1", tmp_path / "restored")
+    lost, restored = AskedNode("n1", tmp_path / "lost"), AskedNode("n1", tmp_path / "restored")
     try:
         s3 = start(lost)
         hook.connect(lost.ask, s3)

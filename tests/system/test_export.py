@@ -12,10 +12,13 @@ from typing import Any
 
 import pytest
 
+from tests.free_ports import free_port_run
+from tests.harness.disks import LoopDisk
+from tests.harness.software import SECOND, TODAY, clean_environment
+from tests.harness.waiting import eventually
 from tests.released.contents import ODD_KEYS
 from tests.released.data import BACKUP, KILLED, unpacked
-from tests.released.software import SECOND, TODAY
-from tests.system.conftest import DevCluster, clean_environment, eventually, free_port_run, s3_client, start_dev
+from tests.system.conftest import DevCluster, s3_client, start_dev
 from tests.system.machines import ACCESS_KEY, BUCKET, SECRET_KEY, Site, done
 
 pytestmark = pytest.mark.slow
@@ -106,7 +109,7 @@ def test_a_machine_with_mirrors_whose_first_disk_is_lost(
     site: Site, loop_disk: Callable[..., Path], tmp_path: Path
 ) -> None:
     machine, disks = site.machine(), [loop_disk(1 << 30) / "s3" for _ in range(3)]
-    machine.environment = {"MYS3D_DATA": str(disks[0]), "MYS3D_SURVIVE": "1"}
+    machine.settings |= {"MYS3D_DATA": str(disks[0]), "MYS3D_SURVIVE": "1"}
     machine.serve("start", "--bucket", BUCKET, "--blobs", ",".join(str(disk / "blobs") for disk in disks))
     eventually(lambda: "healthy" in TODAY.run("status", data=disks[0]).stdout, 120, "the mirrors are filled", 1)
     objects = fill(s3_client(f"http://127.0.0.1:{machine.port}", ACCESS_KEY, SECRET_KEY), BUCKET)
@@ -168,14 +171,9 @@ def test_a_full_destination_is_reported_and_the_export_continues(
 def exfat(tmp_path: Path) -> Iterator[Path]:
     if os.geteuid() or not shutil.which("mount.exfat-fuse") or not shutil.which("mkfs.exfat"):
         pytest.skip("exFAT needs root, and: apt-get install exfat-fuse exfatprogs")
-    image, folder = tmp_path / "image", tmp_path / "exfat"
-    folder.mkdir()
-    with image.open("wb") as file:
-        file.truncate(128 << 20)
-    subprocess.run(["mkfs.exfat", image], check=True, capture_output=True)
-    subprocess.run(["mount", "-t", "exfat-fuse", "-o", "loop", image, folder], check=True)
-    yield folder
-    subprocess.run(["umount", folder], check=True)
+    disk = LoopDisk(tmp_path / "image", tmp_path / "exfat", 128 << 20, "exfat", "exfat-fuse")
+    yield disk.folder
+    disk.unmount()
 
 
 def test_exfat_ignores_case_and_refuses_characters(lone_node: DevCluster, exfat: Path) -> None:

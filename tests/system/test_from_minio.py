@@ -27,8 +27,11 @@ from botocore.exceptions import ClientError
 from tests.clients import mc
 from tests.clients.cache import conda
 from tests.free_ports import free_port_run
+from tests.harness.nodes import START_SECONDS
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
 from tests.outside.stores import PACKAGES
-from tests.system.conftest import START_SECONDS, DevCluster, clean_environment, eventually, s3_client, start_dev
+from tests.system.conftest import DevCluster, s3_client, start_dev
 
 pytestmark = pytest.mark.campaign
 

@@ -11,7 +11,7 @@ import pytest
 
 from mys3d.admin.access.snippets import PROGRAMS
 from tests.clients.cache import CACHE
-from tests.system.conftest import clean_environment
+from tests.harness.software import clean_environment
 
 SEARCHED = [Path(sys.executable).parent, *CACHE.glob("debian-*/root/usr/bin"), *CACHE.glob("go-*/bin")]
 FOUND = {"rclone": "hello.txt", "mc": "hello.txt", "aws": "hello.txt", "boto3": "b'hello'", "restic": "1 snapshots"}

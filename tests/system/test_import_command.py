@@ -13,7 +13,9 @@ from mys3d.cli.admin_client import ask_any
 from mys3d.cli.failure import Exit
 from mys3d.cli.nodes import running_nodes
 from tests.free_ports import free_port_run
-from tests.system.conftest import START_SECONDS, DevCluster, eventually, start_dev
+from tests.harness.nodes import START_SECONDS
+from tests.harness.waiting import eventually
+from tests.system.conftest import DevCluster, start_dev
 
 pytestmark = pytest.mark.slow
 

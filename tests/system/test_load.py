@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.system.conftest import DevCluster, eventually
+from tests.harness.waiting import eventually
+from tests.system.conftest import DevCluster
 
 
 def call(cluster: DevCluster, *words: str) -> Any:

@@ -1,11 +1,14 @@
 """A node on a system that lacks the calls of Linux. LIMIT: macOS is simulated, by taking them away."""
 
-import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
+
+from tests.harness.nodes import TIED_TO_PIPE, Node
+from tests.harness.software import TODAY
 
 PROGRAM = """
 import fcntl, os, socket, sys
@@ -31,25 +34,14 @@ main()
 @pytest.mark.slow
 def test_a_node_serves_and_keeps_its_data_with_the_calls_of_macos(tools: Any, tmp_path: Path) -> None:
     data, port = tmp_path / "data", tools.free_port_run(1)
-    words = ["start", "--data", str(data), "--port", str(port), "--bind", "127.0.0.1", "--bucket", "kept"]
-    words += ["--until-stdin-closes"]
+    words = ["start", "--data", str(data), "--port", str(port), "--bind", "127.0.0.1", "--bucket", "kept", TIED_TO_PIPE]
     secrets = {"MYS3D_ACCESS_KEY": "ROOTKEY", "MYS3D_SECRET_KEY": "root-secret-key"}
     client = tools.s3_client(f"http://127.0.0.1:{port}", secrets["MYS3D_ACCESS_KEY"], secrets["MYS3D_SECRET_KEY"])
+    node = Node("n1", data, port, replace(TODAY, program=(sys.executable, "-c", PROGRAM)))
     for is_again in (False, True):
-        with (tmp_path / "log").open("ab") as log:
-            node = subprocess.Popen(
-                [sys.executable, "-c", PROGRAM, *words],
-                env=tools.clean_environment() | secrets,
-                stdin=subprocess.PIPE,
-                stdout=log,
-                stderr=log,
-            )
-        try:
-            tools.eventually(lambda: "serves S3" in (tmp_path / "log").read_text(), 60, "it serves")
+        with node:  # it is killed, as by a crash
+            node.launch(*words, **secrets)
+            node.wait_until_logged("serves S3", 60)
             if is_again:
                 assert client.get_object(Bucket="kept", Key="a")["Body"].read() == b"x" * 100_000
             client.put_object(Bucket="kept", Key="a", Body=b"x" * 100_000)
-        finally:
-            node.kill()  # as a crash does
-            node.communicate(timeout=10)
-        (tmp_path / "log").unlink()

@@ -2,8 +2,6 @@
 
 import json
 import shutil
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -25,6 +23,7 @@ from mys3d.peers.connection import Connection
 from mys3d.peers.identity import Identity
 from mys3d.peers.messages import Hello, Refused
 from mys3d.registry import queries
+from tests.harness.nodes import TIED_TO_PIPE, Node
 
 
 @pytest.fixture(scope="module")
@@ -131,17 +130,9 @@ def greeted(address: str, shown: Identity, stolen: Identity, node: RunningNode) 
 def test_the_removed_node_itself_stays_outside(robbed: tuple[Any, Path], tools: Any) -> None:
     cluster, copy = robbed
     (cluster.data / "n3").rename(copy.parent / "away")  # beside its original, a copy would not even start
-    port = str(tools.free_port_run(1))
-    words = [sys.executable, "-m", "mys3d", "start", "--data", str(copy), "--port", port, "--bind", "127.0.0.1"]
-    words += ["--until-stdin-closes"]
-    log = copy.parent / "log"
-    with log.open("wb") as file:
-        node = subprocess.Popen(words, env=tools.clean_environment(), stdin=subprocess.PIPE, stdout=file, stderr=file)
-    try:
-        tools.eventually(lambda: "not a member" in log.read_text(), 60, "it hears that it is no member")
-        assert node.wait(60) == Exit.DENIED
+    with Node("n3", copy, tools.free_port_run(1)) as node:
+        node.launch("start", "--data", copy, "--port", node.port, "--bind", "127.0.0.1", TIED_TO_PIPE)
+        node.wait_until_logged("not a member", 60)
+        assert node.ended(60) == Exit.DENIED
         assert len(cluster.status()["nodes"]) == 2
-        assert not (copy / "node.json").exists() or "serves S3" not in log.read_text()
-    finally:
-        node.kill()
-        node.communicate(timeout=10)
+        assert not (copy / "node.json").exists() or "serves S3" not in node.output()

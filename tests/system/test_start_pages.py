@@ -18,7 +18,8 @@ import pytest
 
 from mys3d.bench.network import Switch, inside, private_namespaces, run_tool
 from mys3d.errors import Unavailable
-from tests.system.conftest import clean_environment, eventually
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
 from tests.system.pages import DOCS, blocks_of
 
 pytestmark = pytest.mark.slow

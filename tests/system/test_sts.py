@@ -135,7 +135,7 @@ def test_a_role_is_assumed_at_one_node_used_at_all_and_ends_with_its_key(own_clu
 
     port = int(cluster.node("n1")["s3"].rpartition(":")[2])
     cluster.stop()
-    cluster.process = (again := tools.start_dev(cluster.data, port)).process
+    cluster.supervisor = (again := tools.start_dev(cluster.data, port)).supervisor
     cluster.facts = again.facts
     for node in cluster.names:
         assert s3_of(cluster, node, session).get_object(Bucket="by-a-role", Key="k")["Body"].read() == b"x"

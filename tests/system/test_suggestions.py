@@ -10,8 +10,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from mys3d.cli.failure import Exit
-from tests.released.software import SECOND, TODAY, Missing, Software, released
-from tests.system.conftest import eventually
+from tests.harness.software import SECOND, TODAY, Missing, Software, released
+from tests.harness.waiting import eventually
 from tests.system.machines import BUCKET, Machine, Site, done, suggested, typed
 
 pytestmark = pytest.mark.campaign

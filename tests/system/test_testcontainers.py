@@ -17,7 +17,10 @@ from typing import Final
 import pytest
 
 from tests.free_ports import free_port_run
-from tests.system.conftest import START_SECONDS, clean_environment, eventually, s3_client
+from tests.harness.nodes import START_SECONDS
+from tests.harness.software import clean_environment
+from tests.harness.waiting import eventually
+from tests.system.conftest import s3_client
 
 Waiting = Callable[[int, str], bool]  # port and log -> whether the module goes on
 

@@ -12,10 +12,10 @@ import pytest
 
 from mys3d.backup.export import destination
 from mys3d.cli.failure import Exit
+from tests.harness.software import FIRST, SECOND, THIRD, Release
 from tests.released import setups
 from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, unpacked
 from tests.released.features import CUSTOMER_KEY, ENCRYPTED
-from tests.released.software import FIRST, SECOND, THIRD, Release
 from tests.unreadable import fail_inode
 
 

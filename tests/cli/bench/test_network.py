@@ -12,7 +12,7 @@ import pytest
 
 from mys3d.bench.measure import family_of
 from mys3d.cli.bench.targets import OWN_CHECKOUT
-from tests.system.conftest import eventually
+from tests.harness.waiting import eventually
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 

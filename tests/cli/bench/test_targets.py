@@ -5,7 +5,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -17,6 +16,7 @@ from mys3d.cli.bench.targets import Sources, free_ports, local_target, refuse_du
 from mys3d.cli.failure import Exit, Failure
 from mys3d.config import Credentials
 from tests.bench.tiny_store import tiny_store
+from tests.harness.waiting import eventually
 
 URL = "http://127.0.0.1:1"
 NOBODY = Sources((), (), "us-east-1", {})
@@ -197,10 +197,7 @@ def test_a_server_that_does_not_stop_is_killed(monkeypatch: pytest.MonkeyPatch) 
     )
     with served(f'web={sys.executable} -c "{code}"', NOBODY, "bench") as target:
         (pid,) = target.pids.values()
-    deadline = time.monotonic() + 10
-    while is_running(pid) and time.monotonic() < deadline:
-        time.sleep(0.01)
-    assert not is_running(pid)
+    eventually(lambda: not is_running(pid), 10, "the server has ended", 0.01)
 
 
 def test_a_fresh_cluster_is_formed_by_the_ordinary_command(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -241,10 +238,7 @@ def test_a_server_ends_with_the_bench_however_that_ends(how: signal.Signals, tmp
         assert bench.stdout is not None
         server = int(bench.stdout.readline())
         bench.send_signal(how)
-    deadline = time.monotonic() + 10
-    while is_running(server) and time.monotonic() < deadline:
-        time.sleep(0.01)
-    assert not is_running(server)
+    eventually(lambda: not is_running(server), 10, "the server has ended", 0.01)
     assert how is signal.SIGKILL or list(tmp_path.iterdir()) == []
 
 

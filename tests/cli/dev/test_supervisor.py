@@ -4,11 +4,11 @@ import json
 import os
 import signal
 import threading
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from http.server import HTTPServer
 from pathlib import Path
-from typing import Any
 
 import pytest
 import trio
@@ -22,6 +22,7 @@ from mys3d.cli.failure import Failure, failure_of
 from mys3d.cli.nodes import is_alive, read_node
 from tests.cli.departures import status_with
 from tests.cli.stand_in_node import Answers
+from tests.harness import waiting
 
 LIMIT_SECONDS = 30
 
@@ -45,12 +46,7 @@ async def running(plan: DevPlan, ready_file: Path | None = None) -> AsyncIterato
             nursery.cancel_scope.cancel()
 
 
-async def until(statement: Callable[[], Any]) -> None:
-    with trio.fail_after(LIMIT_SECONDS):
-        while True:
-            if statement():
-                return
-            await trio.sleep(0.02)
+until = partial(waiting.until, seconds=LIMIT_SECONDS, pause=0.02)
 
 
 @pytest.mark.slow

@@ -10,6 +10,7 @@ from mys3d.admin.calls import ListTargets, ReplicationStatus
 from mys3d.duties.replication.scheduler import Replicator
 from mys3d.messages.wire import to_plain
 from tests.console.outside import REMOTE, Outside
+from tests.harness.waiting import until
 from tests.operations.test_replication import add_target
 from tests.sites import refusal
 
@@ -19,12 +20,14 @@ BOTH = {"name": "pictures", "target": "photos"}
 
 async def copy_until(root: Any, visitor: Any, **wanted: int) -> None:
     """Run the leader's work until the status has these figures."""
-    with trio.fail_after(20):
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(Replicator(root.parts.calls.ports, root.parts.services.vault).duty.run)
-            while not wanted.items() <= to_plain(await visitor.ask(ReplicationStatus()))[0].items():  # noqa: ASYNC110 (no event tells)
-                await trio.sleep(0.05)
-            nursery.cancel_scope.cancel()
+
+    async def has_figures() -> bool:
+        return wanted.items() <= to_plain(await visitor.ask(ReplicationStatus()))[0].items()
+
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(Replicator(root.parts.calls.ports, root.parts.services.vault).duty.run)
+        await until(has_figures, 20, pause=0.05)
+        nursery.cancel_scope.cancel()
 
 
 async def test_removing_and_resyncing_say_their_effect_first(root: Any, visitor: Any, outside: Outside) -> None:

@@ -1,6 +1,7 @@
 """Every blob is read again in time, and what has rotted is replaced by a sound copy of another node."""
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -24,6 +25,7 @@ from mys3d.registry import queries
 from tests import coding
 from tests.duties.window import DAY, HOUR, set_window
 from tests.grid import put_object
+from tests.harness import waiting
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 DAY_MS = 24 * 3600 * 1000
@@ -48,10 +50,7 @@ def small(monkeypatch: Any) -> None:
     monkeypatch.setattr(limits, "scrub_bytes_per_second", 5000)
 
 
-async def until(statement: Callable[[], bool], seconds: float = 600.0) -> None:
-    with trio.fail_after(seconds):
-        while not statement():  # noqa: ASYNC110 # the scrub has no event for tests
-            await trio.sleep(0.1)
+until = partial(waiting.until, seconds=600, pause=0.1)
 
 
 async def remember_and_start(nursery: trio.Nursery, scrub: Scrub) -> None:
@@ -114,7 +113,7 @@ async def test_a_round_begins_by_itself_after_fourteen_days_and_keeps_to_its_rat
     await remember_and_start(nursery, scrub)
     await trio.sleep(14 * DAY_MS / 1000 - 60)
     assert scrub.report().state is ScrubState.WAITING
-    await until(lambda: scrub.report().state is ScrubState.RUNNING, 70)
+    await until(lambda: scrub.report().state is ScrubState.RUNNING, seconds=70)
     started = trio.current_time()
     await until(lambda: 0.4 < scrub.report().progress < 0.6)
     assert scrub.report().eta_seconds in (1, 2, 3)
@@ -201,7 +200,7 @@ async def test_a_pause_ends_by_itself_after_a_day(
     await scrub.act(ScrubAction.PAUSE)
     await trio.sleep(DAY_MS / 1000 - 60)
     assert scrub.report().state is ScrubState.PAUSED
-    await until(lambda: scrub.report().state is ScrubState.WAITING, 120)
+    await until(lambda: scrub.report().state is ScrubState.WAITING, seconds=120)
     assert scrub.report().finished_at > 0
 
 
@@ -477,4 +476,4 @@ async def test_the_round_of_an_operator_does_not_wait_for_the_window(
 ) -> None:
     await remember_and_start(nursery, scrub := Scrub(windowed.ports, paper.load, paper.save))
     assert (await scrub.act(ScrubAction.START)).state is ScrubState.RUNNING
-    await until(lambda: scrub.report().finished_at > 0, 300)
+    await until(lambda: scrub.report().finished_at > 0, seconds=300)

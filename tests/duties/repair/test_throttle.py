@@ -16,6 +16,7 @@ from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of
 from mys3d.registry.commands import ChangeSettings
 from tests.grid import put_object
+from tests.harness.waiting import until
 
 MIB, BLOB = limits.MIB, limits.blob_bytes_max
 FIVE_MEGABITS = 625_000
@@ -46,9 +47,7 @@ def lacking(make_grid: Any, pieces: Any, finisher: Any, nursery: Any) -> Lacking
 async def repaired(grid: Any, number: int = 1) -> float:
     """Wait until a node lacks nothing; return the seconds."""
     began = trio.current_time()
-    with trio.fail_after(600):
-        while grid[number].missing.blobs_missing or grid[number].missing.reconciling:  # noqa: ASYNC110 # no event
-            await trio.sleep(0.25)
+    await until(lambda: not (grid[number].missing.blobs_missing or grid[number].missing.reconciling), 600, pause=0.25)
     return trio.current_time() - began
 
 

@@ -22,8 +22,8 @@ from botocore.exceptions import BotoCoreError, ClientError
 from tests.clients.cache import conda
 from tests.clients.mc import VERSION as MC_VERSION
 from tests.free_ports import free_port_run
+from tests.harness.waiting import eventually
 from tests.outside.stores import Store
-from tests.released.software import eventually
 
 RELEASES = ("2023.08.23.10.07.06", "2024.02.06.21.36.22", "2024.12.18.13.15.44", "2025.01.20.14.49.07")
 MIB = 1 << 20

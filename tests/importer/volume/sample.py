@@ -20,8 +20,8 @@ from mys3d.importer.volume.drive import recognise
 from mys3d.importer.volume.reader import Volume
 from mys3d.node.world import MachineClock
 from mys3d.s3.checksums import ALGORITHMS, text_of
+from tests.harness.software import unpack
 from tests.importer.volume import real
-from tests.released.software import unpack
 
 ARCHIVE = Path(__file__).with_name("sample.tar.xz")
 TEXT = b"".join(b"line %d of a log that repeats itself\n" % (number % 50) for number in range(300))

@@ -4,7 +4,6 @@ import os
 import socket
 import ssl
 import subprocess
-import sys
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,7 +17,8 @@ from botocore.config import Config
 
 from mys3d.cli.admin_client import ask_any
 from tests.free_ports import free_port_run
-from tests.system.conftest import START_SECONDS, clean_environment, eventually
+from tests.harness.nodes import START_SECONDS, STOP_SECONDS, TIED_TO_PIPE, Node
+from tests.harness.waiting import eventually
 from tests.web.certificates import write_pair
 
 KEYS = ("ROOTKEY", "root-secret-key")
@@ -88,16 +88,12 @@ def running(folder: Path, *, has_tls: bool = False, gateways: str = "1", **more:
     if has_tls:
         authority = str(write_pair(folder / "chain.pem", folder / "key.pem"))
         settings |= {"CERTIFICATE": str(folder / "chain.pem"), "CERTIFICATE_KEY": str(folder / "key.pem")}
-    command = [sys.executable, "-m", "mys3d", "start", "--until-stdin-closes"]
-    environment = clean_environment() | {f"MYS3D_{name}": value for name, value in settings.items()}
-    with (
-        log.open("wb") as output,
-        subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=output, stderr=output) as process,
-    ):
-        node = Running(process, folder / "data", port, authority)
-        eventually(lambda: "serves S3" in log.read_text() or process.poll() is not None, START_SECONDS, "it starts")
-        assert process.poll() is None, log.read_text()
+    with Node("the node", folder / "data", port, log_file=log) as started:
+        started.launch("start", TIED_TO_PIPE, **{f"MYS3D_{name}": value for name, value in settings.items()})
+        started.wait_until_logged("serves S3")
+        node = Running(started.process, started.data, port, authority)
         if gateways != "auto":
             eventually(lambda: node.metric("mys3d_gateways") == int(gateways), START_SECONDS, "gateways are ready")
         yield node
-    assert "Traceback" not in log.read_text()
+        started.interrupt(STOP_SECONDS)
+    assert "Traceback" not in started.output()

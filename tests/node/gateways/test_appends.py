@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness.software import clean_environment
 from tests.node.gateways.running import KEYS, running
-from tests.system.conftest import clean_environment
 from tests.system.machines import done
 from tests.system.test_export import check, export
 

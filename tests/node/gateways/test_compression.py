@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness.software import clean_environment
 from tests.node.gateways.running import KEYS, Running, running
 from tests.objects.test_compressed import text
-from tests.system.conftest import clean_environment
 from tests.system.machines import done
 from tests.system.test_export import check, export
 

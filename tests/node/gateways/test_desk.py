@@ -1,7 +1,7 @@
 """What gateways serve is on the node's record."""
 
+from tests.harness.waiting import eventually
 from tests.node.gateways.running import Running, rest_of
-from tests.system.conftest import eventually
 
 
 def test_changes_and_refusals_are_in_the_audit_log(plain: Running) -> None:

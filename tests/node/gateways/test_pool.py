@@ -11,8 +11,9 @@ import pytest
 from botocore.exceptions import ClientError
 
 from mys3d import limits
+from tests.harness.waiting import eventually
 from tests.node.gateways.running import KEYS, Running, rest_of, running
-from tests.system.conftest import eventually, run_mys3d
+from tests.system.conftest import run_mys3d
 
 
 def begun_upload(node: Running, bucket: str) -> socket.socket:

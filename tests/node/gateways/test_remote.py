@@ -15,9 +15,9 @@ from mys3d.errors import Reason
 from mys3d.ports import HttpAnswer, HttpRequest
 from mys3d.s3.errors import code_of
 from tests.auth.test_transit import MemoryVault
+from tests.harness.waiting import eventually
 from tests.node.gateways.running import KEYS, Running, running
 from tests.operations.test_replicas import header as replica_header
-from tests.system.conftest import eventually
 
 
 @pytest.mark.parametrize("options", [{}, {"ServerSideEncryption": "AES256"}])

@@ -3,8 +3,8 @@
 import pytest
 from botocore.exceptions import ClientError
 
+from tests.harness.waiting import eventually
 from tests.node.gateways.running import Running
-from tests.system.conftest import eventually
 
 
 @pytest.mark.slow

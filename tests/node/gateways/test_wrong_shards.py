@@ -9,9 +9,10 @@ from msgspec import structs
 
 from mys3d.blobs import record
 from mys3d.model.digest import piece_digests
+from tests.harness.nodes import START_SECONDS
+from tests.harness.waiting import eventually
 from tests.node.gateways.running import Running
 from tests.system import machines
-from tests.system.conftest import START_SECONDS, eventually
 from tests.system.machines import BUCKET, Site
 from tests.system.test_coded_recovery import coded_cluster, site, wait_until_coded
 
@@ -52,7 +53,7 @@ def test_gateways_report_a_wrong_shard_and_forget_where_it_was(site: Site, monke
     assert not any(map(are_right, "abc"))
     for client in clients:
         assert client.get_object(Bucket=BUCKET, Key="a")["Body"].read() == site.bodies["a"]
-    eventually(lambda: any("blobs.quarantined" in each.log() for each in nodes), 60, "the shard is quarantined")
+    eventually(lambda: any("blobs.quarantined" in each.output() for each in nodes), 60, "the shard is quarantined")
     assert are_right("a")
     first.ask("scrub", "start")
     eventually(lambda: all(map(are_right, "bc")), 60, "the scrub has found the others", 0.5)

@@ -1,6 +1,6 @@
 """What a node passes to its drivers about the others, and what it stores about them."""
 
-from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -23,6 +23,7 @@ from mys3d.peers import pki
 from mys3d.registry.commands import CreateToken, InitialiseCluster, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
 from mys3d.runtime.meters import Work
+from tests.harness import waiting
 
 OTHER = NodeId("b" * 32)
 
@@ -88,12 +89,7 @@ class World:
         )
 
 
-async def until(condition: Callable[[], bool]) -> None:
-    with trio.fail_after(10):
-        while True:
-            if condition():
-                return
-            await trio.sleep(0.01)
+until = partial(waiting.until, seconds=10, pause=0.01)
 
 
 @pytest.fixture

@@ -22,8 +22,8 @@ from mys3d.peers import identity as identities
 from mys3d.registry import entries, queries
 from mys3d.registry.transaction import Overlay, Reader
 from tests.blobs.bad_sectors import SECTOR, spoil
+from tests.harness.software import FIRST, SECOND
 from tests.released.data import KILLED, STOPPED, unpacked
-from tests.released.software import FIRST, SECOND
 from tests.unreadable import fail_lookups
 
 
