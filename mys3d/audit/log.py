@@ -6,6 +6,7 @@ rate of refusals and the disk are bounded, and at each bound a caller that flood
 """
 
 import os
+import re
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -38,6 +39,8 @@ log = structlog.get_logger("mys3d.audit")
 T = TypeVar("T")
 
 AUDIT_NAME: Final = "audit"  # the folder in the data directory
+# The files of both series and of their ledgers, also while one is being copied.
+AUDIT_FILES: Final = re.compile(r"(ledger-)?(changes|refusals)-\d{8,}((-\w+){4})?\.jsonl(\.new)?")
 NOBODY: Final[Owner] = ("", "", "", REFUSALS)  # counts the events that were left out, if their owner is not known
 _MAYBE_REMOVED: Final = frozenset(("", "ServiceUnavailable"))  # codes of a key of DeleteObjects
 _EVENT_BYTES: Final = 1024  # of memory, about

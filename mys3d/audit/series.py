@@ -27,7 +27,7 @@ from mys3d.model.audit import Line, Removed, decode_line
 from mys3d.model.shares import shed
 
 _Label = tuple[str, ...]  # an owner, as the names of its files have it
-_NUMBERED: Final = re.compile(r"-(\d+)(?:-(\w+)-(\w+)-(\w+)-(\w+))?\.jsonl")  # what follows the name of a series
+_NUMBERED: Final = re.compile(r"-(\d{8,})(?:-(\w+)-(\w+)-(\w+)-(\w+))?\.jsonl")  # what follows the name of a series
 _SHARED: Final[_Label] = ("", "", "", "")  # of the trail of release 0.2
 _LABEL_BYTES: Final = 6  # of a digest: no one finds a name with the digest of another's
 _SPARE_PARTS: Final = 64  # this part of the bound is freed at once, so that not every new file compares all owners

@@ -6,7 +6,6 @@ log: after a crash the rows after the last complete position are read from the v
 """
 
 import contextlib
-import shutil
 import struct
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -23,6 +22,7 @@ from mys3d.blobs.key_filter import KeyFilter
 from mys3d.blobs.record import Key, is_shard, record_bytes, shard_key
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists
+from mys3d.filesystem.own_files import ROCKSDB_FILES, remove_own
 from mys3d.filesystem.rocksdb_errors import Cause, cause_of
 from mys3d.filesystem.rocksdb_rows import rows_while
 from mys3d.messages import Message
@@ -463,8 +463,7 @@ class _Change:
 
 def remove(path: Path) -> None:
     """Delete an index, so that it is rebuilt from the volumes."""
-    if exists(path):
-        shutil.rmtree(path)
+    remove_own(path, ROCKSDB_FILES)
     _marker(path).unlink(missing_ok=True)
 
 

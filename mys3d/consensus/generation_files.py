@@ -17,6 +17,7 @@ from typing import Final
 
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.filesystem.durable import exists, sync_folder, write_aside
+from mys3d.filesystem.own_files import ROCKSDB_FILES
 
 FILE_NAME: Final = "GENERATION"
 INCOMING_PREFIX: Final = "incoming-"  # a snapshot that is being received
@@ -31,9 +32,6 @@ _BAR_FILE: Final = "checkpoint-needs-0.14"  # their open fails when it tries to 
 _BAR_LINK: Final = "0.dbtmp"  # the first entry that 0.12 deletes when it replaces a mirror, which fails for a link
 _BAR_TARGET: Final = "needs-0.14"  # an empty directory, because a copy may follow the link
 _NO_LINKS: Final = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS)
-ROCKSDB_FILES: Final = re.compile(
-    r"CURRENT|IDENTITY|LOCK|LOG(\.old\.\d+)?|(MANIFEST|OPTIONS)-\d+(\.dbtmp)?|\d+\.(sst|log|dbtmp)|rocksdict-config\.json"
-)
 
 
 @dataclass(frozen=True, slots=True)

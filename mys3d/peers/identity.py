@@ -6,7 +6,6 @@ synced and renamed, and its directory synced. Secrets have mode 0600. A director
 refused.
 """
 
-import shutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -31,6 +30,7 @@ KEY_BYTES: Final = 32
 ID_BYTES: Final = 16
 _TLS: Final = "tls"
 _MEMBERS: Final = "members.pem"
+_OWN_TLS: Final = tuple(f"{_TLS}/{name}" for name in ("ca.pem", "ca.key", "node.pem", "node.key"))
 
 
 class _Stored(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -177,19 +177,21 @@ def create(directory: Path, membership: Membership) -> Identity:
 
 def move(source: Path, directory: Path) -> None:
     """Replace the identity of `directory` by the one in `source`, `identity` last. Safe to repeat. Raises OSError."""
-    if durable.exists(source / _TLS):
-        shutil.rmtree(directory / _TLS, ignore_errors=True)
-        (source / _TLS).rename(directory / _TLS)
-    for name in ("cluster.key", LOOPBACK_NAME, NAME):
+    members = f"{_TLS}/{_MEMBERS}"
+    if durable.exists(source / _OWN_TLS[0]):  # nothing has moved yet
+        (directory / _TLS).mkdir(mode=0o700, exist_ok=True)  # an operator may keep certificates there too
+        (directory / members).unlink(missing_ok=True)
+    for name in (*_OWN_TLS, members, "cluster.key", LOOPBACK_NAME, NAME):
         if durable.exists(source / name):
             (source / name).rename(directory / name)
-            sync_folder(directory)
+            sync_folder((directory / name).parent)
 
 
 def undo_move(source: Path, directory: Path) -> None:
     """Make `source` whole again after an interrupted `move` into a directory without an identity. Raises OSError."""
-    for name in () if exists(directory) else (_TLS, "cluster.key", LOOPBACK_NAME):
+    for name in () if exists(directory) else (*_OWN_TLS, "cluster.key", LOOPBACK_NAME):
         if not durable.exists(source / name) and durable.exists(directory / name):
+            (source / name).parent.mkdir(mode=0o700, exist_ok=True)
             (directory / name).rename(source / name)
 
 

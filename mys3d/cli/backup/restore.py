@@ -38,6 +38,7 @@ from mys3d.filesystem.durable import exists
 from mys3d.messages.units import counted, span
 from mys3d.node import bootstrap
 from mys3d.node.logs import set_up_logging
+from mys3d.node.identity import belongings
 from mys3d.node.offline import refounding
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.placement.copies import default_survive
@@ -152,6 +153,9 @@ def _refuse_used(config: NodeConfig) -> None:
         raise Failure(message, "a restore goes into a new directory: --data DIR", Exit.REFUSED)
     if used := refounding.used_by_others(config):
         message = f"files of another node are in {', '.join(map(str, used))}"
+        raise Failure(message, "a restore needs empty directories: name others, or move these away", Exit.REFUSED)
+    if taken := belongings.in_the_way(config):
+        message = f"a node would overwrite or delete {', '.join(map(str, taken))}"
         raise Failure(message, "a restore needs empty directories: name others, or move these away", Exit.REFUSED)
 
 

@@ -35,14 +35,14 @@ from mys3d.model.digest import digest_of
 T = TypeVar("T")
 
 _EMPTIED: Final = ".emptied"  # tells the directory of a removed registry from an empty mount point
-_JOURNAL_FILES: Final = re.compile(rf"[0-9a-f]{{16}}\.log|term-[ab]|{segments.INSTALL_NAME}|{INCARNATION_NAME}(\.new)?")
+JOURNAL_FILES: Final = re.compile(rf"[0-9a-f]{{16}}\.log|term-[ab]|{segments.INSTALL_NAME}|{INCARNATION_NAME}(\.new)?")
 
 
 def empty_place(place: Place) -> None:
     """Remove the journal and the registry of a mirror that is not listed and not open. Raises OSError."""
     if exists(place.journal):
         for path in sorted(place.journal.iterdir()):
-            if _JOURNAL_FILES.fullmatch(path.name):
+            if JOURNAL_FILES.fullmatch(path.name):
                 path.unlink()
         sync_folder(place.journal)
     entries = GenerationFiles(place.registry).entries()

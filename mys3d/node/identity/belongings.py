@@ -15,11 +15,11 @@ import structlog
 from mys3d import limits
 from mys3d.blobs.roster import folders_of
 from mys3d.config import BlobsFolder, NodeConfig
-from mys3d.consensus.generation_files import ROCKSDB_FILES
 from mys3d.errors import Unavailable
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import Folder
 from mys3d.filesystem.modes import Exposed, Ours
+from mys3d.filesystem.own_files import ROCKSDB_FILES, own_in
 from mys3d.node.ownership.stamps import History, read_history
 
 _ROCKSDB: Final = ROCKSDB_FILES.pattern
@@ -41,6 +41,10 @@ _NAMES: Final = re.compile(
 """,
     re.VERBOSE,
 )
+# What a new node would overwrite or delete without a look, under names that people use too.
+_TAKEN_IN_DATA: Final = re.compile(r"(alerts|conversion|filling|history|node|scrub|settings)\.json|charts|backup-tmp")
+_TAKEN_IN_REGISTRY: Final = re.compile(r"former|(checkpoint|incoming|damaged)-\d+")
+_OF_FORMER_NODE: Final = re.compile(r"cluster\.key|begun|(directories|mirrors)\.json|refounding|rejoining")
 
 log = structlog.get_logger("mys3d.node")
 
@@ -55,6 +59,13 @@ def close(config: NodeConfig) -> None:
             log.info("closed to other accounts of this machine", count=len(closed), first=str(closed[0]))
         for found in left[: limits.exposed_max]:
             log.warning("not closed to other accounts of this machine", path=str(found.path), remedy=found.remedy)
+
+
+def in_the_way(config: NodeConfig) -> list[Path]:
+    """Somebody else's files that a new node would take for its own. Raises OSError."""
+    if own_in(config.data, _OF_FORMER_NODE):
+        return []
+    return [*own_in(config.data, _TAKEN_IN_DATA), *own_in(config.registry_path, _TAKEN_IN_REGISTRY)]
 
 
 def exposed(config: NodeConfig, in_service: Sequence[Path] = ()) -> list[Exposed]:

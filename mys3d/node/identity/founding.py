@@ -83,10 +83,12 @@ def has_registry(config: NodeConfig) -> bool:
 
 
 def check_registry_is_new(config: NodeConfig) -> None:
-    """A new node begins without rows: any that exist belong to another node. Raises Unavailable."""
+    """Rows, and other files under the names of a new node, belong to somebody else. Raises Unavailable."""
     if has_registry(config):
         registry, rejoin = config.registry_path, how_to_join_again(config)
         raise Unavailable(Message("start.registry-not-new", data=config.data, registry=registry, rejoin=rejoin))
+    if taken := belongings.in_the_way(config):
+        raise Unavailable(Message("start.foreign-file", path=taken[0]))
 
 
 def how_to_join_again(config: NodeConfig) -> Message:

@@ -19,8 +19,10 @@ from mys3d import limits
 from mys3d.consensus.disk import BASE, FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.identity import JournalForgot, Life
+from mys3d.consensus.mirrors.filling import JOURNAL_FILES
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists, is_directory, list_matching, sync_folder, write_aside
+from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Instant
 from mys3d.node.identity import founding
@@ -108,10 +110,13 @@ def put_aside(data: Path) -> None:
     kept = aside(data)
     if exists(journal):
         number = 1 + max((int(place.name.removeprefix(ASIDE_PREFIX)) for place in kept), default=0)
-        journal.rename(data / f"{ASIDE_PREFIX}{number}")
+        place = journal.rename(data / f"{ASIDE_PREFIX}{number}")  # as a whole: half a journal must never be used
+        for other in (each for each in list_matching(place, "*") if not JOURNAL_FILES.fullmatch(each.name)):
+            journal.mkdir(mode=0o700, exist_ok=True)
+            other.rename(journal / other.name)
         sync_folder(data)
     for old in aside(data)[: -limits.quarantined_journals_max]:
-        shutil.rmtree(old)
+        remove_own(old, JOURNAL_FILES)
 
 
 def aside(data: Path) -> list[Path]:
@@ -163,11 +168,12 @@ def put_registry_aside(registry: Path, why: str, now: Instant) -> Path:
     Raises Unavailable, having moved nothing, when the disk seems to fail. An interrupted move is finished by the next.
     """
     kept = quarantined(registry)
-    recent = [place for place in kept if now - _instant(place) < limits.quarantine_period_ms]
+    at = max([now, *(_instant(each) + 1 for each in kept)])  # with a wrong clock, the newest must not be deleted first
+    recent = [place for place in kept if at - _instant(place) < limits.quarantine_period_ms]
     if len(recent) >= limits.quarantined_stores_max:
         advice = f"replace its disk; what was damaged is kept in {registry}"
         raise Unavailable(f"{why}; this happened {len(recent) + 1} times within an hour: {advice}")
-    place = registry / f"{DAMAGED_PREFIX}{now}"
+    place = registry / f"{DAMAGED_PREFIX}{at}"
     place.mkdir(mode=0o700)
     for entry in sorted(GenerationFiles(registry).entries(), key=lambda entry: entry.name != _FIRST):
         entry.rename(place / entry.name)

@@ -1,13 +1,17 @@
 """Moves the audit log while lines are being written: off a disk that is being removed, or to an SSD, because each write
 of an object adds a line, which would keep a hard disk awake.
 
-Invariant: at every moment one of the two places has the whole log under its usual name. A log that the new place has
-from an earlier time is renamed, and never deleted. A disk that hangs ends the move, and the log goes on where it was.
+Invariant: at every moment one of the two places has the whole log, and its files are the newest, which is how a start
+chooses. A log that the new place has from an earlier time is put aside, and never deleted. Other files in these folders
+stay where they are. A disk that hangs ends the move, and the log goes on where it was.
 """
 
 import errno
+import os
 import shutil
+from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -17,17 +21,19 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.audit.log import AUDIT_NAME, AuditLog
+from mys3d.audit.log import AUDIT_FILES, AUDIT_NAME, AuditLog
 from mys3d.duties.duty import NEVER, Duty
-from mys3d.filesystem.durable import exists, sync_folder, write_aside
+from mys3d.filesystem.durable import exists, sync_file, sync_folder, write_aside
+from mys3d.filesystem.own_files import own_in, remove_own
 from mys3d.node.mirrors.files import require_list
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.ports import Ports
 
 log = structlog.get_logger("mys3d.node")
 
+_NEWER_SECONDS: Final = 2  # the coarsest times that a file system keeps
 _COPY_NAME: Final = f"{AUDIT_NAME}.new"
-_MOVED_NAME: Final = f"{AUDIT_NAME}.moved"
+_MOVED_NAME: Final = f"{AUDIT_NAME}.moved"  # a crash of release 0.13 may have left it
 
 
 class AuditMoving:
@@ -127,36 +133,53 @@ class AuditMove:
     def copy(self) -> None:
         """Copy most of it. The log may be written meanwhile."""
         require_list(self.new)
-        shutil.rmtree(self.new / _COPY_NAME, ignore_errors=True)  # if that fails, so does the next line
-        (self.new / _COPY_NAME).mkdir(mode=0o700)
+        remove_own(self.new / _COPY_NAME, AUDIT_FILES)
+        (self.new / _COPY_NAME).mkdir(mode=0o700, exist_ok=True)
         try:
-            if shutil.disk_usage(self.new).free < 2 * sum(size for size, _ in self._files().values()):
+            if not self._fits():
                 raise OSError(errno.ENOSPC, f"{self.new} has too little room for the audit log")
             self._update()
         except OSError:
-            shutil.rmtree(self.new / _COPY_NAME, ignore_errors=True)
+            with suppress(OSError):  # the next attempt removes it
+                remove_own(self.new / _COPY_NAME, AUDIT_FILES)
             raise
 
+    def _fits(self) -> bool:
+        """A series may take only a part of its disk, so on a smaller one its oldest lines could be removed."""
+        sizes, disk = Counter[str](), shutil.disk_usage(self.new)
+        for name, (size, _) in self._files().items():
+            sizes[name.partition("-")[0]] += size
+        is_cut = max(sizes.values(), default=0) > disk.total // limits.audit_disk_parts
+        return disk.free >= 2 * sizes.total() and not (is_cut and disk.total < shutil.disk_usage(self.old).total)
+
     def switch(self) -> None:
-        """Copy the rest, and give the copy the name of the log. Nothing may write to the log meanwhile."""
+        """Copy the rest, and put the copy in the place of the log. Nothing may write to the log meanwhile."""
         self._update()
         self._step()
         target = self.new / AUDIT_NAME
-        if exists(target):
+        if earlier := own_in(target, AUDIT_FILES):
             names = (self.new / f"{AUDIT_NAME}.{number}" for number in count(1))
-            target.rename(next(name for name in names if not exists(name)))
-        self._step()
-        (self.new / _COPY_NAME).rename(target)
-        sync_folder(self.new)
+            self._move_files(earlier, next(name for name in names if not exists(name)))
+        self._move_files(own_in(self.new / _COPY_NAME, AUDIT_FILES), target)
+        # The times come from the old files and not from the clock, which may be behind them.
+        for name, (_, at) in sorted(self._copied.items(), key=lambda item: -item[1][1]):
+            self._step()
+            _date(target / name, at + _NEWER_SECONDS)
+        remove_own(self.new / _COPY_NAME, AUDIT_FILES)
         self._step()
 
+    def _move_files(self, paths: list[Path], folder: Path) -> None:
+        self._step()
+        folder.mkdir(mode=0o700, exist_ok=True)
+        for path in paths:
+            self._step()
+            path.rename(folder / path.name)
+        sync_folder(folder)
+        sync_folder(self.new)
+
     def remove_old(self) -> None:
-        """It is renamed first, so that a start never takes a part of it for the log."""
-        shutil.rmtree(self.old / _MOVED_NAME, ignore_errors=True)
-        if exists(self.old / AUDIT_NAME):
-            (self.old / AUDIT_NAME).rename(self.old / _MOVED_NAME)
-            sync_folder(self.old)
-            shutil.rmtree(self.old / _MOVED_NAME)
+        for name in (_MOVED_NAME, AUDIT_NAME):
+            remove_own(self.old / name, AUDIT_FILES)
 
     def _step(self) -> None:
         self.steps_count += 1
@@ -166,7 +189,7 @@ class AuditMove:
     def _files(self) -> dict[str, tuple[int, float]]:
         require_list(self.old)
         folder, found = self.old / AUDIT_NAME, {}
-        for path in folder.iterdir() if exists(folder) else ():
+        for path in own_in(folder, AUDIT_FILES):
             self._step()
             try:
                 status = path.stat()
@@ -188,5 +211,13 @@ class AuditMove:
                 except FileNotFoundError:
                     continue
                 write_aside(copy / name, data)
+                _date(copy / name, 0)  # a start must not take a part of the copy for the log
                 self._copied[name] = status
         sync_folder(copy)
+
+
+def _date(path: Path, seconds: float) -> None:
+    """Set the time of a file, durably."""
+    os.utime(path, (seconds, seconds))
+    with path.open("rb") as file:
+        sync_file(file.fileno())

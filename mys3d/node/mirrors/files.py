@@ -12,9 +12,11 @@ from typing import Final
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.config.sources import IDENTITY_MARK, IDENTITY_NAME, LOOPBACK_NAME, NODE_FILE
+from mys3d.consensus.mirrors.filling import JOURNAL_FILES
 from mys3d.consensus.mirrors.mirror_set import Place, empty_place
 from mys3d.filesystem.durable import exists, list_matching, sync_folder, write_aside
 from mys3d.filesystem.format_numbers import renumbered
+from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE
 from mys3d.node.identity import founding, rebirth, rejoining
@@ -102,7 +104,9 @@ def wipe(place: Path, mirror: Place) -> None:
     _remove_unfinished(place)
     empty_place(mirror)
     former = list_matching(mirror.registry, rejoining.ASIDE_NAME)
-    for path in (*rebirth.aside(place), *rebirth.quarantined(mirror.registry), *former):
+    for path in rebirth.aside(place):
+        remove_own(path, JOURNAL_FILES)
+    for path in (*rebirth.quarantined(mirror.registry), *former):
         shutil.rmtree(path)
 
 

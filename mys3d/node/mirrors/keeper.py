@@ -18,7 +18,7 @@ import structlog
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.audit.log import AUDIT_NAME
+from mys3d.audit.log import AUDIT_FILES, AUDIT_NAME
 from mys3d.blobs.volume import SCARCE
 from mys3d.config.sources import IDENTITY_NAME, NODE_FILE
 from mys3d.consensus.mirrors.mirror_set import Place
@@ -26,6 +26,7 @@ from mys3d.consensus.mirrors.snapshots import INSTALLING
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices
 from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
+from mys3d.filesystem.own_files import own_in
 from mys3d.filesystem.spindles import Spindles
 from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
@@ -424,7 +425,7 @@ def _newest_audit(places: Sequence[Path]) -> Path:
 
     def written_at(place: Path) -> float:
         try:
-            return max((path.stat().st_mtime for path in (place / AUDIT_NAME).iterdir()), default=0.0)
+            return max((path.stat().st_mtime for path in own_in(place / AUDIT_NAME, AUDIT_FILES)), default=0.0)
         except OSError:
             return 0.0
 

@@ -154,3 +154,13 @@ def test_a_node_does_not_go_back_to_software_that_knows_less(config_of: Build) -
             founding.refuse_older_software(identity, rows)
     with pytest.raises(Unavailable, match="ran newer software before"):
         founding.refuse_older_software(identity, rows)
+
+
+@pytest.mark.parametrize("name", ["settings.json", "history.json", "registry/checkpoint-500"])
+def test_a_new_node_does_not_take_over_a_file_of_the_operator(config_of, name: str) -> None:
+    config = config_of()
+    (config.data / name).parent.mkdir(parents=True)
+    (config.data / name).write_text("{}")
+    with pytest.raises(Unavailable, match=f"{name} is in the way"):
+        founding.open_identity(config, MachineEntropy(), MachineClock())
+    assert [path for path in config.data.rglob("*") if path.is_file()] == [config.data / name]

@@ -268,3 +268,20 @@ def test_a_name_of_another_kind_is_never_deleted(registry: Path) -> None:
     put_registry_aside(registry, "rot", Instant(2 * HOUR))
     assert [place.name for place in quarantined(registry)] == ["damaged-1", f"damaged-{2 * HOUR}"]
     assert (registry / "damaged-by-hand").exists()
+
+
+def test_a_clock_that_is_behind_does_not_make_the_newest_damaged_registry_the_oldest(registry: Path) -> None:
+    (registry / f"damaged-{9 * HOUR}").mkdir()
+    place = put_registry_aside(registry, "rot", Instant(HOUR))
+    assert quarantined(registry)[-1] == place
+
+
+def test_the_files_of_an_operator_stay_when_journals_are_put_aside(tmp_path: Path) -> None:
+    theirs = tmp_path / "journal" / "2025" / "january.md"
+    theirs.parent.mkdir(parents=True)
+    theirs.write_text("dear diary")
+    for _ in range(4):
+        (tmp_path / "journal" / "term-a").touch()
+        rebirth.put_aside(tmp_path)
+    assert theirs.read_text() == "dear diary" and not (tmp_path / "journal" / "term-a").exists()
+    assert [path.name for place in rebirth.aside(tmp_path) for path in place.iterdir()] == ["term-a"] * 2

@@ -15,7 +15,13 @@ from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 
-OLD_FILES = ("journal/0001.log", "begun", "registry/GENERATION", "registry/g-00000001/CURRENT", "registry/CURRENT")
+OLD_FILES = (
+    "journal/0000000000000001.log",
+    "begun",
+    "registry/GENERATION",
+    "registry/g-00000001/CURRENT",
+    "registry/CURRENT",
+)
 KEPT_FILES = ("blobs/1.volume", "directories.json", "registry/blobs/2.volume")
 
 
@@ -43,7 +49,7 @@ def check(config: NodeConfig, new: Identity) -> None:
     assert [(config.data / name).read_text() for name in KEPT_FILES] == list(KEPT_FILES)
     assert sorted(os.listdir(config.registry_path / "former")) == ["CURRENT", "GENERATION", "g-00000001"]
     assert (config.registry_path / "former/GENERATION").read_text() == "registry/GENERATION"
-    assert [(place / "0001.log").exists() for place in rebirth.aside(config.data)] == [True]
+    assert [(place / "0000000000000001.log").exists() for place in rebirth.aside(config.data)] == [True]
 
 
 def test_only_the_blobs_are_carried_over(config_of: Callable[..., NodeConfig]) -> None:

@@ -53,7 +53,7 @@ def test_a_step_that_fails_is_repeated_and_no_node_starts_meanwhile(
     assert [sentence for sentence in examine(config) if "holds no blobs" not in sentence] == []  # there are none yet
 
 
-@pytest.mark.parametrize("name", ["tls", "cluster.key", LOOPBACK_NAME, "identity"])
+@pytest.mark.parametrize("name", ["ca.pem", "node.key", "cluster.key", LOOPBACK_NAME, "identity"])
 def test_an_interruption_while_the_identity_is_moved_is_finished_by_a_repetition(
     config_of: Callable[..., NodeConfig], monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
