@@ -4,7 +4,7 @@ Invariant: a function receives what its parameters name, and nothing else. A row
 caller's mistake: the node stops serving, and the caller gets Unavailable.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final, TypeVar
 
@@ -22,7 +22,6 @@ from mys3d.admin.buckets import (  # noqa: F401 # their handlers register themse
     trash,
 )
 from mys3d.admin.calls import Endpoint, Request
-from mys3d.admin.calls.table import call_of
 from mys3d.admin.declared import apply  # noqa: F401 # their handlers register themselves
 from mys3d.admin.handlers import handler_of
 from mys3d.admin.integrity import damage, reclaim, xray  # noqa: F401 # their handlers register themselves
@@ -30,6 +29,7 @@ from mys3d.admin.monitoring import alerts, audit, live, status  # noqa: F401 # t
 from mys3d.admin.topology import cluster, disk_changes, members, survive, tiering  # noqa: F401 # their handlers register themselves
 from mys3d.admin.topology.capacity import Configured
 from mys3d.admin.topology.disk_changes import UseData
+from mys3d.admin.topology.lock_rules import refuse_if_locked
 from mys3d.admin.transfer import backup, imports, replica_verification, replication, schedules, targets  # noqa: F401 # their handlers register themselves
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
@@ -56,6 +56,10 @@ async def _keep_data_directory(_is_used: bool) -> None:
     raise Unavailable(Message("disks.no-mirrors"))
 
 
+async def _was_not_rolled_back() -> bool:
+    return False
+
+
 @dataclass(frozen=True, slots=True)
 class Services:
     """Parts of one node, by the parameter names of the functions."""
@@ -77,6 +81,8 @@ class Services:
     reclaimer: Reclaimer
     configured: Configured = field(default_factory=Configured)
     use_data_directory: UseData = _keep_data_directory
+    confirm_move: Callable[[], None] = lambda: None  # the mirrors of this node may all go to SSDs
+    accept_rollback: Callable[[], Awaitable[bool]] = _was_not_rolled_back
     endpoint: Endpoint = field(default_factory=Endpoint)
     changed_keys: ChangedKeys = field(default_factory=ChangedKeys)
 
@@ -90,8 +96,8 @@ class Services:
 
         Raises Rejected, Unavailable, OutcomeUnknown; for a visitor S3Error AccessDenied.
         """
-        if caller is not None and (call := call_of(request)).endangers_locks(request):
-            await snapshots.check_none_protected(self.ports, call.name)
+        if caller is not None:
+            await refuse_if_locked(self.ports, request)
         function, names = handler_of(request)
         own = {REQUEST: request, CALLER: caller}
         given = {name: own[name] if name in own else getattr(self, name) for name in names}

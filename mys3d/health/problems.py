@@ -23,6 +23,7 @@ from mys3d.health.drives import drive_problems
 from mys3d.health.protection import protection_problems
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, follows
+from mys3d.health.rollbacks import rollback_problems
 from mys3d.health.tolerance import blockers
 from mys3d.health.troubles import Trouble, in_order
 from mys3d.health.two_machines import witness_problems
@@ -275,6 +276,7 @@ _TROUBLES: Final[dict[str, Message]] = {
     Kind.MIRRORS_MISSING: Trouble.MISSING,
     Kind.SINGLE_MACHINE_WRITES: Trouble.SINGLE_COPIES,
     Kind.REGISTRY_DIFFERS: Trouble.DIFFERENT,
+    Kind.ROLLED_BACK: Trouble.ROLLED_BACK,
 }
 
 
@@ -291,6 +293,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *witness_problems(reports),
         *_failure_domains(reports),
         *window_problems(reports),
+        *rollback_problems(reports),
     ]
     for node, answer in reports.answers.items():
         problems += disk_problems(reports, node)

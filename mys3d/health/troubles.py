@@ -44,6 +44,7 @@ class Trouble:
     FEW_DISKS: Final = Message("troubles.few-disks")
     SINGLE_COPIES: Final = Message("troubles.single-copies")
     DIFFERENT: Final = Message("troubles.different")
+    ROLLED_BACK: Final = Message("troubles.rolled-back")
 
     # This node may not be stopped now.
     VOTE_NEEDED: Final = Message("troubles.vote-needed")

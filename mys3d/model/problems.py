@@ -67,6 +67,7 @@ class Kind(enum.StrEnum):
     WITNESS_UNNEEDED = "witness-unneeded"
     SINGLE_MACHINE_WRITES = "single-machine-writes"
     REGISTRY_DIFFERS = "registry-differs"
+    ROLLED_BACK = "rolled-back"
     DUTY_FAILS = "duty-fails"
     ZONE_RISK = "zone-risk"
     MACHINE_RISK = "machine-risk"

@@ -128,7 +128,7 @@ from mys3d.peers.identity import Identity
 from mys3d.peers.join import token_for
 from mys3d.peers.marks import Marks
 from mys3d.peers.network import PeerNetwork
-from mys3d.ports import Ports
+from mys3d.ports import Mirrors, Ports
 from mys3d.ports.downloads import Downloads
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
@@ -200,7 +200,7 @@ class Node:
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors, self.audit)
         self.backups = BackupProcesses(self._directories, self._may_back_up)
-        bare = replace(bare, carrier=self.carried, mirrors=self.placing.report, backups=self.backups)
+        bare = replace(bare, carrier=self.carried, mirrors=self._mirrors, backups=self.backups)
         self.missing = MissingCopies(bare)
         on_commands(self.consensus, (ChangeSettings,), self.audit.wake)
         self.http = HttpClient()
@@ -267,6 +267,9 @@ class Node:
         in_service += [Path(each.path) for each in blobs if not each.offline]
         known = [config.named_data, config.named_registry, *(Path(each.path) for each in blobs)]
         return Directories(mirrors, in_service, [path for path in known if path not in in_service])
+
+    def _mirrors(self) -> Mirrors:
+        return replace(self.placing.report(), rolled_back_at=self.metadata.stamper.rolled_back_at)
 
     def _folders(self) -> list[Path]:
         """The directories in service, by which `Spindles` knows their disks."""
@@ -562,6 +565,8 @@ class Node:
             self.reclaimer,
             configured=self._configured(),
             use_data_directory=self.placing.use_data_directory,
+            confirm_move=self.placing.confirm_move,
+            accept_rollback=self.marking.accept_rollback,
             endpoint=endpoint_of(self.config),
             changed_keys=self.changed_keys,
         )

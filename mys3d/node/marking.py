@@ -15,7 +15,7 @@ import trio
 from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.duties.duty import Duty, run_duties
-from mys3d.errors import Unproven
+from mys3d.errors import Unavailable, Unproven, message_of
 from mys3d.messages import Message
 from mys3d.node.bootstrap import until_settled
 from mys3d.node.mirrors.metadata import Metadata
@@ -84,6 +84,13 @@ class Marking:
             await self._step(is_stopped=True)
             self._is_ready = False
             await self._announce()
+
+    async def accept_rollback(self) -> bool:
+        """False: this node was not rolled back. Raises Unavailable."""
+        try:
+            return await trio.to_thread.run_sync(self._stamper.accept_rollback)
+        except OSError as error:
+            raise Unavailable(Message("metadata_disks.history-unwritable", cause=message_of(error))) from error
 
     async def stop_if_refuted(self, config: NodeConfig) -> None:
         """Raises Unproven as soon as a peer proves that this node is a copy."""

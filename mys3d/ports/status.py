@@ -84,6 +84,8 @@ class Mirrors:
     is_moving: bool = False  # one belongs on a disk of another class
     awaits_window: bool = False  # that move waits for the maintenance window
     awaits_audit: bool = False  # a disk that is being removed still has the audit log
+    awaits_plan: bool = False  # the last one on a hard disk would move to an SSD if a plan had said so
+    rolled_back_at: int = 0  # when a start found that they lack writes of an earlier run; 0: never, or that is accepted
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.blobs import vetting
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.filesystem import devices
 from mys3d.model.audit import Question
@@ -29,6 +30,7 @@ def on_any_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("ssd_headroom_percent", "tier_margin_percent", "window_room_percent"):
         monkeypatch.setattr(limits, name, 0)
     monkeypatch.setattr(limits, "disk_retry_seconds_max", 1.0)
+    monkeypatch.setattr(vetting, "_doubts_of_disk", lambda *_: [])
     monkeypatch.setattr(devices, "file_system_number", lambda path: int(devices.disk_of(path)[-1]))
 
 
@@ -168,3 +170,61 @@ def test_ssds_come_before_the_data_directory_but_never_instead_of_a_further_disk
     home, filled, ssd, twin = map(Path, "abcd")
     sites = [placing.Site(path, (disk,)) for path, disk in ((home, "1"), (filled, "2"), (ssd, "3"), (twin, "3"))]
     assert placing.chosen(sites, [home, filled], home, 2, [ssd, twin]) == [ssd, home]
+
+
+async def on_one_hard_disk(box: Box) -> dict[str, object]:
+    """With tiering on. Returns the settings for its next start."""
+    settings = {"disk_classes": classes(box, 2), "blobs": box.config.blobs[:1]}
+    box.disks[1].mkdir()
+    async with box.running(**settings) as node:
+        await box.put("large", LARGE)
+        plan = await node._admin_services().answer(calls.SetTiering(DiskTiering.ON, dry_run=False))
+        assert not plan.lowers
+    return settings
+
+
+async def test_the_plan_that_adds_an_ssd_says_that_the_only_metadata_moves(make_box) -> None:
+    box = make_box(2)
+    async with box.running(**await on_one_hard_disk(box)) as node:
+        plan = await node._admin_services().answer(calls.AddDisks((str(box.disks[1]),), dry_run=False))
+        assert [each.id for each in plan.lowers] == ["tiering.only-mirror-moves"] and str(box.disks[0]) in str(
+            plan.lowers[0]
+        )
+        assert "disks.spreads-unprotected" in [each.id for each in plan.notes]
+        await until(lambda: current(node) == {box.places[1]})
+
+
+async def test_an_ssd_that_comes_without_a_plan_gets_the_metadata_only_after_one(make_box) -> None:
+    box = make_box(2)
+    await on_one_hard_disk(box)
+    async with box.running(disk_classes=classes(box, 2)) as node:
+        ask = node._admin_services().answer
+        await until(lambda: node.ports.mirrors().awaits_plan)
+        assert "`mys3d disk tiering on`" in str((await ask(calls.ShowTiering())).notes[0])
+        await ask(calls.Settings(disk_tiering=DiskTiering.ON))
+        assert (await ask(calls.SetTiering(DiskTiering.ON))).lowers
+        await node.placing._look()
+        assert current(node) == {box.places[0]} and node.files.listed is None
+        await ask(calls.SetTiering(DiskTiering.ON, dry_run=False))
+        await until(lambda: current(node) == {box.places[1]})
+
+
+async def test_a_confirmed_move_outlasts_a_restart_before_the_window(make_box) -> None:
+    box = make_box(2)
+    settings = await on_one_hard_disk(box)
+    async with box.running(**settings) as node:
+        await set_window(node.ports, 6 * HOUR)
+        await node._admin_services().answer(calls.AddDisks((str(box.disks[1]),), dry_run=False))
+        await until(lambda: node.ports.mirrors().awaits_window)
+    async with box.running(**settings) as node:
+        await node.ports.registry.propose(ChangeSettings(maintenance_window=""))
+        await until(lambda: current(node) == {box.places[1]})
+
+
+async def test_a_lower_survive_keeps_the_mirror_on_the_hard_disk(make_box) -> None:
+    box = make_box(2)
+    async with box.running(disk_classes=classes(box, 2), cluster=SETTINGS) as node:
+        await until(lambda: current(node) == set(box.places))
+        await node.ports.registry.propose(ChangeSettings(survive=0))
+        await until(lambda: len(current(node)) == 1)
+        assert current(node) == {box.places[0]}

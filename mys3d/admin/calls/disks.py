@@ -180,9 +180,18 @@ class ShowTiering(Request[Tiering], frozen=True):
     """Show whether SSDs and hard disks are used for different data, and what is still being moved."""
 
 
-@call("disk-tiering", Right.CHANGE, reads=lambda request: request.dry_run)
+@call("disk-tiering", Right.CHANGE, reads=lambda request: request.dry_run, changes_machines=True)
 class SetTiering(Request[StoragePlan], frozen=True):
     """Set whether metadata and small objects are kept on SSDs, and large objects on hard disks."""
 
     state: Annotated[DiskTiering, Meta(description="With `off`, all objects are spread over all disks.")]
     dry_run: DryRun = True
+
+
+class AcceptedRollback(msgspec.Struct, frozen=True):
+    was_rolled_back: bool  # False: the node had no such problem
+
+
+@call("accept-rollback", Right.CHANGE, needs_majority=False)
+class AcceptRollback(Request[AcceptedRollback], frozen=True):
+    """End the problem `rolled-back` of the node that is called, which continues from its present state."""

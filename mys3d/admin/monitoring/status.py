@@ -166,6 +166,8 @@ def sentence_of(reports: Reports, tolerance: Tolerance) -> Message:
     """What is true now; when the cluster is degraded, with the reason."""
     differing = reports.named(reports.differing)
     first = [Message("status.registry-differs", nodes=differing)] if differing else []
+    if rolled_back := [node for node, answer in reports.answers.items() if answer.mirrors.rolled_back_at]:
+        first.append(Message("status.rolled-back", nodes=reports.named(rolled_back)))
     if reports.standstill is not None:
         return Message("status.clauses", clauses=(*first, _standstill(reports)))
     answers = reports.answers

@@ -10,6 +10,7 @@ import msgspec
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.admin.topology.growth import joining_notes
+from mys3d.admin.topology.lock_rules import PLACING_SETTINGS
 from mys3d.admin.topology.survive import refuse_without_plan
 from mys3d.admin.topology.tiering import refuse_tiering_without_plan
 from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
@@ -38,7 +39,10 @@ async def settings(
         await refuse_without_plan(ports, missing, scrub, given["survive"], given["erasure_coding"])
     if given["disk_tiering"] is not None:
         await refuse_tiering_without_plan(ports, given["disk_tiering"])
-    return await change_settings(ports, request)
+    # One that stays is left out: it would undo a change that is made meanwhile, or pass for the confirmation of a plan.
+    present = queries.settings(ports.registry.view())
+    staying = {name: None for name in PLACING_SETTINGS if given[name] == getattr(present, name)}
+    return await change_settings(ports, msgspec.structs.replace(request, **staying))
 
 
 async def change_settings(ports: Ports, request: calls.Request[object]) -> calls.SettingValues:

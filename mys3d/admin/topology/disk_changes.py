@@ -22,6 +22,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import DiskList, NodeDisks, StoragePlan
 from mys3d.admin.handlers import handles
 from mys3d.admin.topology.capacity import Configured, announce_capacity, capacity_of, layout_for
+from mys3d.admin.topology.mirror_moves import move_to_ssds, slow_mirrors, with_moves
 from mys3d.admin.topology.plans import Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
 from mys3d.admin.topology.replanning import (
     computed,
@@ -46,7 +47,7 @@ from mys3d.health.space import capacities_of
 from mys3d.messages import Message, Remedy
 from mys3d.model.authors import Author
 from mys3d.model.shards import DirectoryId
-from mys3d.ports import DirectoryUsage, Ports, last_shards
+from mys3d.ports import DirectoryUsage, DiskUsage, Ports, last_shards
 from mys3d.ports.disks import NewDisk, refusal_for
 
 UseData = Callable[[bool], Awaitable[None]]  # begin or stop keeping the metadata in the data directory
@@ -62,6 +63,7 @@ class _Change:
     removed: DirectoryUsage | None = None
     notes: Sequence[Message] = ()
     is_back: bool = False  # `removed` is out of service, and `added` is the same directory
+    unmirrored: str = ""  # a data directory without blobs that is given up
 
 
 class _Addition(NamedTuple):
@@ -90,6 +92,7 @@ async def add_disks(
     configured: Configured,
     request: calls.AddDisks,
     caller: Author | None = None,
+    confirm_move: Callable[[], None] = lambda: None,
 ) -> StoragePlan:
     """Raises Rejected DISKS_UNFIT, Unavailable; S3Error AccessDenied for a visitor other than root."""
     _check_paths(caller, "paths", *request.paths)
@@ -111,7 +114,8 @@ async def add_disks(
     added = [addition.usage for addition in additions]
     action = Message("disks.adding", node=reports.named([ports.node]), paths=tuple(each.path for each in added))
     notes = [note for addition in additions for note in addition.notes]
-    return await _carry_out(ports, reports, configured, _Change(action, begin, added, notes=notes), request.dry_run)
+    change = _with_confirmation(reports, confirm_move, _Change(action, begin, added, notes=notes))
+    return await _carry_out(ports, reports, configured, change, request.dry_run)
 
 
 @handles(calls.ReplaceDisk)
@@ -123,6 +127,7 @@ async def replace_disk(
     use_data_directory: UseData,
     request: calls.ReplaceDisk,
     caller: Author | None = None,
+    confirm_move: Callable[[], None] = lambda: None,
 ) -> StoragePlan:
     """Raises as `add_disks`."""
     _check_paths(caller, "path", request.path)
@@ -136,7 +141,9 @@ async def replace_disk(
             await _check_data_directory(configured.data, request.force)
         else:
             change = await _replacement(ports, reports, old, request.new_path or old.path, request.force)
-            change = _with_last_shards(reports, change, request.accept_data_loss)
+            change = _with_confirmation(
+                reports, confirm_move, _with_last_shards(reports, change, request.accept_data_loss)
+            )
             change = _with_failed_data(reports, configured.data, use_data_directory, change)
         return await _carry_out(ports, reports, configured, change, request.dry_run)
 
@@ -162,6 +169,12 @@ async def remove_disk(
             change = _with_last_shards(reports, _removal(ports, reports, old), request.accept_data_loss)
             change = _with_failed_data(reports, configured.data, use_data_directory, change)
         return await _carry_out(ports, reports, configured, change, request.dry_run)
+
+
+@handles(calls.AcceptRollback)
+async def accept_state(accept_rollback: Callable[[], Awaitable[bool]]) -> calls.AcceptedRollback:
+    """Raises Unavailable."""
+    return calls.AcceptedRollback(await accept_rollback())
 
 
 def _check_paths(caller: Author | None, field: str, *paths: str) -> None:
@@ -288,7 +301,7 @@ def _removal_of_data(reports: Reports, data: str, use_data: UseData) -> _Change:
     needed_count = min(reports.mirrors_count, len(_current_mirrors(reports)))
     if data in _current_mirrors(reports) and len(staying_disks(answer)) < needed_count:
         raise _unfit(Message("disks.too-few-for-mirrors", count=needed_count, left=len(staying_disks(answer))))
-    return _Change(Message("disks.moving-metadata", path=data), partial(use_data, False))
+    return _Change(Message("disks.moving-metadata", path=data), partial(use_data, False), unmirrored=data)
 
 
 def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _Change) -> _Change:
@@ -303,6 +316,32 @@ def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _C
         await use_data(False)
 
     return replace(change, begin=begin)
+
+
+def _with_confirmation(reports: Reports, confirm_move: Callable[[], None], change: _Change) -> _Change:
+    """The node learns that the plan of this change has named the move of its last mirror off the hard disks."""
+
+    async def begin() -> None:
+        await change.begin()
+        confirm_move()
+
+    return replace(change, begin=begin) if _moves(reports, change) else change
+
+
+def _moves(reports: Reports, change: _Change) -> list[Message]:
+    """SSDs attract mirrors with tiering, and always those that have to leave their disk."""
+    planned, slow = _planned(reports, change), slow_mirrors(reports, reports.node)
+    staying = {each.disk for each in planned.directories}
+    is_pulled = reports.settings.is_tiered and any(each.disk_class == devices.SSD for each in change.added)
+    gone = set() if change.removed is None else {change.removed.disk} - staying
+    is_pushed = all(each.path == change.unmirrored or not gone.isdisjoint(each.disks) for each in slow)
+    return move_to_ssds(reports, reports.node, planned) if is_pulled or is_pushed else []
+
+
+def _planned(reports: Reports, change: _Change) -> DiskUsage:
+    usage = reports.answers[reports.node].disk
+    paths = {each.path for each in (*change.added, change.removed) if each is not None}
+    return replace(usage, directories=(*(each for each in usage.directories if each.path not in paths), *change.added))
 
 
 def _is_last_in(data: str, removed: DirectoryUsage, others: Sequence[DirectoryUsage]) -> bool:
@@ -346,10 +385,8 @@ async def _carry_out(
 
 def _plan(reports: Reports, configured: Configured, change: _Change, stored: Stored) -> StoragePlan:
     """Raises Rejected DISKS_UNFIT: the shards cannot do without a disk that works."""
-    node, usage = reports.node, reports.answers[reports.node].disk
+    node, planned = reports.node, _planned(reports, change)
     paths = {each.path for each in (*change.added, change.removed) if each is not None}
-    kept = (each for each in usage.directories if each.path not in paths)
-    planned = replace(usage, directories=(*kept, *change.added))
     before, disks = setup_of(reports), capacities_of(planned)
     after = before.with_disks(node, planned) if node in before.machines else before
     after = replanned(reports, after, {node: planned}) if paths else before
@@ -374,7 +411,9 @@ def _plan(reports: Reports, configured: Configured, change: _Change, stored: Sto
     if (layout := layout_for(reports, capacity_of(planned, configured), partition)) is not None:
         copied_bytes += int(partition[1] * sum(gains_of(reports.layout, layout).values()))
         notes.append(Message("disks.partitions-move"))
-    return plan_of(change.action, before, after, stored, copied_bytes, notes)
+    if reports.machines_count == 1 and not reports.settings.survive and len(disks) > len(before.machines.get(node, ())):
+        notes.append(Message("disks.spreads-unprotected"))
+    return with_moves(plan_of(change.action, before, after, stored, copied_bytes, notes), _moves(reports, change))
 
 
 async def _known(reports: Reports, configured: Configured, path: str) -> DirectoryUsage | None:

@@ -21,6 +21,7 @@ from mys3d.admin.topology.coding_choice import (
     converted_bytes,
     without_survive,
 )
+from mys3d.admin.topology.mirror_moves import drop_of_mirrors, with_moves
 from mys3d.admin.topology.plans import Setup, Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
 from mys3d.admin.topology.replanning import computed, has_coding, replanned, stored_now, written_bytes
 from mys3d.config.cluster_settings import ErasureCoding, WriteQuorum
@@ -31,7 +32,7 @@ from mys3d.health.reports import Reports, collect_reports, tolerance_of
 from mys3d.health.space import staying_of, usable_bytes, usable_for_copies
 from mys3d.messages import Message, Remedy
 from mys3d.model.names import NodeId
-from mys3d.placement.copies import default_survive
+from mys3d.placement.copies import copies_per_node, default_survive, mirrors_per_node
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
@@ -93,7 +94,7 @@ async def refuse_without_plan(
         plan = await _plan_now(ports, missing, scrub, survive, None)
     if survive == present.survive:
         return
-    if plan.coding is not None or plan.lowers:
+    if plan.coding is not None or plan.lowers or any(each.is_a("tiering.last-mirror-may-go") for each in plan.notes):
         refusal = Message("survive.confirm-other-code" if plan.coding else "survive.confirm-lower", survive=survive)
         raise Rejected(Reason.DISKS_UNFIT, refusal.with_remedy(Remedy("survive", {"failures": survive})))
 
@@ -123,7 +124,30 @@ async def _plan_now(
 def plan_survive(reports: Reports, stored: Stored, survive: int, coding: ErasureCoding | None = None) -> StoragePlan:
     """`coding`: None leaves it as it is. Raises Rejected DISKS_UNFIT."""
     if has_coding(reports) or coding is ErasureCoding.ON:
-        return _plan_with_coding(reports, stored, survive, coding)
+        plan = _plan_with_coding(reports, stored, survive, coding)
+    else:
+        plan = _plan_with_copies(reports, stored, survive)
+    if not plan.lowers and _lowers_unseen(reports, survive):
+        plan = msgspec.structs.replace(plan, lowers=(Message("survive.lowers-when-back"),))
+    with_shards = (coding or reports.settings.erasure_coding) is ErasureCoding.ON and survive > 0
+    return with_moves(
+        plan, drop_of_mirrors(reports, mirrors_per_node(setup_of(reports).replicas_count, survive, with_shards))
+    )
+
+
+def _lowers_unseen(reports: Reports, survive: int) -> bool:
+    """The figures of a plan count only the disks in service. Those that are away lose their copies when they return."""
+    setup = setup_of(reports)
+    replicas, present = setup.replicas_count, reports.settings.survive
+    is_away = not setup.machines.keys() <= reports.answers.keys()
+    is_away |= any(each.offline for answer in reports.answers.values() for each in answer.disk.directories)
+    is_away |= any(each.trouble for answer in reports.answers.values() for each in answer.mirrors.each)
+    return is_away and any(
+        count(replicas, survive) < count(replicas, present) for count in (copies_per_node, mirrors_per_node)
+    )
+
+
+def _plan_with_copies(reports: Reports, stored: Stored, survive: int) -> StoragePlan:
     before = setup_of(reports)
     after = before.with_survive(survive)
     if survive > reports.settings.survive and (refusal := _copies_refusal(reports, after, stored)):

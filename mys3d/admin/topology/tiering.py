@@ -13,6 +13,7 @@ import msgspec
 from mys3d.admin import calls
 from mys3d.admin.calls import StoragePlan, Tiering
 from mys3d.admin.handlers import handles
+from mys3d.admin.topology.mirror_moves import move_to_ssds, with_moves
 from mys3d.admin.topology.plans import Setup, Stored, describe_tolerance, plan_of, progress_of, setup_of
 from mys3d.admin.topology.replanning import computed, has_coding, notes_on_shards, replanned, stored_now, written_bytes
 from mys3d.config.cluster_settings import DiskTiering
@@ -55,7 +56,8 @@ async def set_tiering(ports: Ports, missing: MissingCopies, scrub: Scrub, reques
         plan = msgspec.structs.replace(plan, notes=(*plan.notes, waits))
     if request.dry_run:
         return plan
-    if request.state is not queries.settings(ports.registry.view()).disk_tiering:
+    # Each node takes `on` for the confirmation of this plan, also if tiering is on already.
+    if request.state is not queries.settings(ports.registry.view()).disk_tiering or _moves(reports, request.state):
         await ports.registry.propose(ChangeSettings(disk_tiering=request.state))
     return msgspec.structs.replace(plan, is_begun=True)
 
@@ -72,7 +74,11 @@ def plan_tiering(reports: Reports, stored: Stored, state: DiskTiering) -> Storag
     """Raises Rejected DISKS_UNFIT."""
     before = setup_of(reports)
     if state is before.settings.disk_tiering:
-        return plan_of(Message("tiering.stays", state=state.value), before, before, stored, 0, _notes(reports, before))
+        moves = _moves(reports, state)
+        if moves and (silent := before.machines.keys() - reports.answers.keys()):  # they would take it for theirs too
+            raise Rejected(Reason.DISKS_UNFIT, Message("survive.disks-unknown", nodes=reports.named(silent)))
+        notes = tuple(each for each in _notes(reports, before) if not each.is_a("tiering.mirror-awaits-plan"))
+        return with_moves(plan_of(Message("tiering.stays", state=state.value), before, before, stored, 0, notes), moves)
     if old := [member.id for member in reports.members if member.level < DISK_TIERING]:
         raise Rejected(Reason.DISKS_UNFIT, Message("tiering.old-software", nodes=reports.named(old)))
     if silent := before.machines.keys() - reports.answers.keys():
@@ -86,7 +92,12 @@ def plan_tiering(reports: Reports, stored: Stored, state: DiskTiering) -> Storag
     moved_bytes += written_bytes(reports, after, stored) if mixed else 0
     action = Message("tiering.switching-on" if after.settings.is_tiered else "tiering.switching-off")
     notes = (*_notes(reports, after), *_notes_on_metadata(reports, after), *notes_on_shards(before, after, stored))
-    return plan_of(action, before, after, stored, moved_bytes, notes)
+    return with_moves(plan_of(action, before, after, stored, moved_bytes, notes), _moves(reports, state))
+
+
+def _moves(reports: Reports, state: DiskTiering) -> list[Message]:
+    answers = reports.answers.items() if state is DiskTiering.ON else ()
+    return [each for node, answer in answers for each in move_to_ssds(reports, node, answer.disk)]
 
 
 def _mixed(setup: Setup) -> list[NodeId]:
@@ -128,6 +139,8 @@ def _notes(reports: Reports, setup: Setup) -> Iterator[Message]:
             yield Message("tiering.few-ssds", node=name, count=len(headrooms), needed=needed_count)
         elif len(headrooms) - len(full) < setup.copies_on(node):
             yield Message("tiering.ssds-full", node=name, count=len(full))
+        elif setup.settings == reports.settings and reports.answers[node].mirrors.awaits_plan:
+            yield Message("tiering.mirror-awaits-plan", node=name)
         elif setup.settings == reports.settings and _keeps_slow_mirror(reports.answers[node].mirrors):
             yield Message("tiering.mirror-stays", node=name)
         else:

@@ -37,8 +37,8 @@ from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists
 from mys3d.messages.units import counted, span
 from mys3d.node import bootstrap
-from mys3d.node.logs import set_up_logging
 from mys3d.node.identity import belongings
+from mys3d.node.logs import set_up_logging
 from mys3d.node.offline import refounding
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.placement.copies import default_survive

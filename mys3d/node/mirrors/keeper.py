@@ -49,6 +49,7 @@ class Keeper:
     def __init__(self, start: Start) -> None:
         self.config: Final = start.config
         self.listed: MirrorList | None = None  # None: the node keeps no list
+        self.is_new_node: Final = not any(each.roster for each in start.survey.own)  # it has never had blobs
         self.current = start.mirrors  # the mirrors in the list
         self.troubles: dict[Path, str] = {}  # why each was lost; replaced as a whole, since the loop reads it
         self.failure: OSError | None = None  # the list could not be changed: the node must end
@@ -166,6 +167,11 @@ class Keeper:
         """True if this disk has left the list. Waits for no disk."""
         return self.listed is not None and place not in self.disks
 
+    def require_listed(self, place: Path) -> None:
+        """Call this before a mirror is emptied: another disk may be mounted there by now. Raises OSError."""
+        disks = {} if self.listed is None else self.listed.disks
+        _require_disk(place, next((disk for disk, path in disks.items() if path == str(place)), None))
+
     def has_unknown_writes(self, place: Path) -> bool:
         """True if a disk outside the list has a mirror that must not be overwritten: another node's, or a newer one."""
         listed, record = self.listed, None if place in self.disks else finding.read(place / finding.LIST_NAME)
@@ -173,7 +179,15 @@ class Keeper:
 
     # --- The list
 
-    def describe(self, disks: Sequence[Path], survive: int, copies_count: int, *, uses_home: bool) -> None:
+    def describe(
+        self,
+        disks: Sequence[Path],
+        survive: int,
+        copies_count: int,
+        *,
+        uses_home: bool,
+        ssd_mirrors: Collection[Path] = (),
+    ) -> None:
         """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError."""
         with self._lock:
             before = self.listed or self._first_list()
@@ -181,6 +195,7 @@ class Keeper:
             sound = [path for path in disks if path in self.disks or path not in self.troubles]
             wanted = self._with_disks(before, [*self.current, *sound])
             wanted = replace(wanted, survive=survive, copies_count=copies_count, uses_home=uses_home)
+            wanted = replace(wanted, ssd_mirrors=tuple(sorted(map(str, ssd_mirrors))))
             if _bounded(wanted) != self.listed:
                 self._commit(wanted)
 
@@ -296,7 +311,7 @@ class Keeper:
 
         def write(place: Path) -> None:
             if ids[place] not in self._new:
-                files.require_list(place)
+                _require_disk(place, ids[place])
             self._places.take(place)
             write_aside(place / finding.LIST_NAME, finding.packed(Record(FORMAT, ids[place], committed, proposed)))
 
@@ -390,6 +405,14 @@ class Keeper:
         for place, error in failed.items():
             self.note_loss(place, str(error))
         return [place for place in places if place not in failed]
+
+
+def _require_disk(place: Path, disk: str | None) -> None:
+    """Raises OSError unless the list in `place` is that of this disk, or too damaged to tell."""
+    files.require_list(place)
+    record = finding.read(place / finding.LIST_NAME)
+    if record is not None and record.disk != disk:
+        raise FileNotFoundError(errno.ENOENT, "another disk is mounted there now", str(place))
 
 
 def _bounded(one: MirrorList) -> MirrorList:

@@ -65,7 +65,7 @@ class Metadata:
         if self._start.is_forced:
             _give_up_vote(self.config, identities.load(self.config.data))
         self.keeper.open()
-        self.stamper.begin()
+        self.stamper.begin(is_rolled_back=self.is_old_state and not self._start.survey.is_copy)
         identity = identities.load(self.config.data)
         try:
             self.mirrors = MirrorSet(self.keeper.places, identity.cluster_id, self.keeper.record, self.keeper.spindles)

@@ -3,7 +3,8 @@
 The data directory has a mirror while its disk is in service. Further ones go to other disks, those without moving parts
 first, because each write waits for the slowest. With disk tiering, SSDs come even before the data directory, and get
 the audit log. Invariant: a new mirror is filled before an old one is given up, and no two lie on one disk. An empty
-mount point is filled only after an operator has replaced its disk.
+mount point is filled only after an operator has replaced its disk. Tiering takes the last mirror off the hard disks
+only on a new node, or after a plan that has said so.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -18,6 +19,7 @@ import trio
 from mys3d import limits
 from mys3d.audit.log import AuditLog
 from mys3d.blobs.identity import is_there
+from mys3d.config.cluster_settings import DiskTiering
 from mys3d.consensus.mirrors.mirror_set import MirrorSet
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.window import is_closed
@@ -31,7 +33,7 @@ from mys3d.node.mirrors import files
 from mys3d.node.mirrors.audit_move import AuditMoving
 from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
 from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
-from mys3d.ports import DirectoryUsage, Mirror, Mirrors, Ports
+from mys3d.ports import AppliedEntry, DirectoryUsage, Mirror, Mirrors, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from mys3d.runtime.backoff import next_delay
@@ -96,6 +98,9 @@ class Placing:
         self._why_empty = _EMPTY
         self._filling: Path | None = None
         self._is_moving = False  # a mirror belongs on a disk of another class
+        self._is_confirmed = keeper.is_new_node  # the next look may move all mirrors to SSDs
+        self._ssd_mirrors = set(map(Path, keeper.listed.ssd_mirrors if keeper.listed else ()))
+        self._awaits_plan = False
         self._wiped: set[Path] = set()
         self._filled_too_late: set[Path] = set()  # their disks went out of service during the filling
         self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
@@ -107,6 +112,18 @@ class Placing:
         )
         self._arranged: object = None  # the state at the last look; None: the disks have changed since
         ports.disks.subscribe(self._on_disks_changed)
+        ports.registry.subscribe(self._on_settings, (ChangeSettings,))
+
+    def confirm_move(self) -> None:
+        """An operator has confirmed a plan that moves the last mirror off the hard disks."""
+        self._is_confirmed = True
+        self._on_disks_changed()
+
+    def _on_settings(self, entries: Sequence[AppliedEntry]) -> None:
+        """Only the call with the plan proposes this value. Entries from before this start may know other disks."""
+        commands = (each.command for each in entries if self._has_begun)
+        if any(isinstance(each, ChangeSettings) and each.disk_tiering is DiskTiering.ON for each in commands):
+            self.confirm_move()
 
     def _on_disks_changed(self) -> None:
         self._arranged = None
@@ -137,7 +154,9 @@ class Placing:
             for path in paths
         ]
         awaits_window = self._is_moving and is_closed(self._ports)
-        return Mirrors(self._wanted_count, tuple(each), self._is_moving, awaits_window, self._awaits_audit())
+        return Mirrors(
+            self._wanted_count, tuple(each), self._is_moving, awaits_window, self._awaits_audit(), self._awaits_plan
+        )
 
     async def use_data_directory(self, is_used: bool) -> None:
         """Take a data directory on a disk of its own into service again, or out of it. Raises Unavailable."""
@@ -185,17 +204,19 @@ class Placing:
             self._looked.set()
 
     async def _arrange(self) -> None:
-        keeper, sites = self._keeper, await self._describe()
+        is_confirmed, self._is_confirmed = self._is_confirmed, False
+        keeper, sites = self._keeper, await self._describe(is_confirmed=is_confirmed)
         if sites is None:
             return
         self._filled_too_late -= {site.path for site in sites}
         usable = [site for site in sites if site.path in keeper.disks and site.path not in keeper.troubles]
         ssds = self._preferred(sites)
         self._mirrors.store.prefer([keeper.place_of(path) for path in ssds])
-        best = wanted = chosen(usable, self._current(), self._home, self._wanted_count, ssds)
+        kept = await self._kept_off_ssds(usable, ssds, is_confirmed=is_confirmed)
+        best = wanted = chosen(usable, self._current(), self._home, self._wanted_count, kept, ssds)
         may_move = not (self._has_both_classes(sites) and self._looked.is_set() and is_closed(self._ports))
         if not may_move:
-            wanted = chosen(usable, self._current(), self._home, self._wanted_count, self._current(), ssds)
+            wanted = chosen(usable, self._current(), self._home, self._wanted_count, kept, self._current(), ssds)
         self._is_moving = self._has_both_classes(sites) and not set(best) <= set(self._current())
         for path in wanted:
             if path not in self._current():
@@ -212,6 +233,26 @@ class Placing:
             self.audit.aim_at(next((path for path in wanted if path in self._current()), None))
         else:
             self.audit.aim_at(fast[0] if fast and may_move and keeper.audit_place not in ssds else None)
+
+    async def _kept_off_ssds(self, usable: Sequence[Site], ssds: Sequence[Path], *, is_confirmed: bool) -> list[Path]:
+        """The mirror that stays on its hard disk for lack of a plan. Empty: none has to.
+
+        The SSDs that once had all mirrors are remembered, so that a mirror returns to one that was away.
+        """
+        current, known = self._current(), self._ssd_mirrors
+        best = set(chosen(usable, current, self._home, self._wanted_count, ssds))
+        slow = chosen(
+            [site for site in usable if site.path in current and site.path not in ssds], current, self._home, 1
+        )
+        is_all_fast = bool(ssds) and best <= set(ssds)
+        if is_all_fast and (is_confirmed or set(current) <= set(ssds)):
+            self._ssd_mirrors = set(ssds)
+        elif not queries.settings(self._ports.registry.view()).is_tiered:
+            self._ssd_mirrors = set()
+        if self._ssd_mirrors != known:
+            await self._describe()
+        self._awaits_plan = is_all_fast and bool(slow) and not best <= self._ssd_mirrors
+        return slow if self._awaits_plan else []
 
     def _awaits_audit(self) -> bool:
         """True while a disk that is being removed has the audit log. If that cannot be moved, the disk goes with it."""
@@ -242,7 +283,7 @@ class Placing:
         is_tiered = queries.settings(self._ports.registry.view()).is_tiered and self._has_both_classes(sites)
         return [site.path for site in sites if is_tiered and self._classes.get(site.path) == devices.SSD]
 
-    async def _describe(self) -> list[Site] | None:
+    async def _describe(self, *, is_confirmed: bool = False) -> list[Site] | None:
         """Bring the disks and the settings in the list up to date. None: the node needs no list."""
         keeper, view = self._keeper, self._ports.registry.view()
         layout, survive = queries.layout(view), queries.settings(view).survive
@@ -254,9 +295,11 @@ class Placing:
         directories = self._ports.blobs.usage().directories
         inner = [each.is_leaving for each in directories if Path(each.path).is_relative_to(self._home)]
         is_moving = bool(inner) and all(inner)  # its only mirror needs a list to move, too
-        if queries.settings(view).is_tiered and self._classes.get(self._home) == devices.HDD:
-            is_moving |= any(each.disk_class == devices.SSD and not each.offline for each in directories)
+        is_slow = queries.settings(view).is_tiered and self._classes.get(self._home) == devices.HDD
+        has_better = is_slow and any(each.disk_class == devices.SSD and not each.offline for each in directories)
+        is_moving |= has_better and is_confirmed
         if keeper.listed is None and self._wanted_count == 1 and not is_moving:
+            self._awaits_plan = has_better
             return None
         (home,) = await _in_time([partial(self._home_site, directories)])
         sites = await trio.to_thread.run_sync(self._sites, None if isinstance(home, OSError) else home, directories)
@@ -270,7 +313,8 @@ class Placing:
             survive = tolerated_in_cluster(survive, len(disks))
         if self._awaits_audit():  # outside the list, a new log would begin
             disks.append(self.audit.place)
-        await trio.to_thread.run_sync(partial(keeper.describe, disks, survive, copies_count, uses_home=self._uses_home))
+        describe = partial(keeper.describe, uses_home=self._uses_home, ssd_mirrors=self._ssd_mirrors)
+        await trio.to_thread.run_sync(describe, disks, survive, copies_count)
         self._is_home_replaced = False
         return sites
 
@@ -368,7 +412,7 @@ class Placing:
         has_blobs = path != self._home or bool(self._blob_directories(path))  # they may be removed meanwhile
         self._wiped.discard(path)
         try:
-            (error,) = await _in_time([partial(files.require_list, path)])
+            (error,) = await _in_time([partial(self._keeper.require_listed, path)])
             if error is not None:  # its disk was unmounted or exchanged since it was listed
                 why = Message("metadata_disks.not-made", path=path, cause=message_of(error))
                 if isinstance(error, FileNotFoundError):  # one that is only slow still has the list
@@ -411,12 +455,16 @@ class Placing:
 
     async def _wipe(self, paths: Sequence[Path]) -> None:
         """An old mirror has the keys, and metadata that was deleted since."""
+
+        def wipe(path: Path) -> None:
+            self._keeper.require_listed(path)
+            files.wipe(path, self._keeper.place_of(path))
+
         for path in paths:
             if path not in self._wiped:
                 try:
                     with trio.move_on_after(limits.mirror_open_seconds):
-                        wipe = partial(files.wipe, path, self._keeper.place_of(path))
-                        await trio.to_thread.run_sync(wipe, abandon_on_cancel=True)
+                        await trio.to_thread.run_sync(wipe, path, abandon_on_cancel=True)
                 except OSError as error:
                     log.warning("an old mirror of the metadata is not removed", path=str(path), why=str(error))
                 self._wiped.add(path)

@@ -49,12 +49,13 @@ class Stamper:
         self._keeper: Final = keeper
         self._lock: Final = threading.Lock()
         self._node = ""
+        self.rolled_back_at = 0  # as in the history, also while a full disk keeps that from being written
         self._has_run = False  # False: the disks were too full to record this run, and the next step tries again
         self._stamped: Final[set[str]] = set()
         self._marked: Final[set[tuple[int, int]]] = set()
         self._taken: Final[dict[Path, tuple[int, int]]] = {}  # another disk may be mounted at such a path later
 
-    def begin(self) -> None:
+    def begin(self, *, is_rolled_back: bool = False) -> None:
         """Begin a run, and take the surveyed directories where they are now. Raises OSError, Unavailable."""
         start, survey, history = self._start, self._start.survey, self.history
         self._node = finding.node_in(start.config.data)
@@ -68,6 +69,8 @@ class Stamper:
         )
         if start.is_forced or not has_begun(start.config.data):  # it may remember a history that was given up
             history = replace(history, peers={})
+        else:  # nobody has accepted that writes are missing
+            self.rolled_back_at = history.rolled_back_at or (max(1, MachineClock().now()) if is_rolled_back else 0)
         if survey.is_copy:
             inherited = sorted({one.hex() for each in survey.own for one in each.roster.values()})
             history = replace(history, lineage=history.lineage.forked(), inherited=tuple(inherited))
@@ -114,6 +117,18 @@ class Stamper:
         """Raises OSError."""
         with self._lock:
             self._save(replace(self.history, peers=dict(peers)))
+
+    def accept_rollback(self) -> bool:
+        """False: there was none. Raises OSError."""
+        with self._lock:
+            before, self.rolled_back_at = self.rolled_back_at, 0
+            try:
+                if before:
+                    self._save(self.history)
+            except OSError:
+                self.rolled_back_at = before
+                raise
+            return bool(before)
 
     def objection(self, folder: Path) -> str:
         """Why this node must not write to a blob directory. Empty: it may. Raises OSError."""
@@ -185,6 +200,7 @@ class Stamper:
     def _save(self, history: History) -> None:
         if self._has_run:
             self._refuse_snapshots()
+        history = replace(history, rolled_back_at=self.rolled_back_at)
         self._keeper.write(stamps.HISTORY_NAME, finding.packed(history))
         self.history = history
 

@@ -45,6 +45,7 @@ class History(msgspec.Struct, frozen=True):
     distrusted: tuple[str, ...] = ()  # stored paths that may lead to an original, which was not mounted then
     registry_mount: str = "/"  # the mount point of a registry outside the data directory
     peers: dict[NodeId, Mark] = {}  # the last mark that each other member has announced
+    rolled_back_at: int = 0  # when a start found it older than an earlier run; 0: never, or an operator has accepted it
 
 
 def read_stamp(directory: Path) -> Stamp | None:

@@ -77,7 +77,7 @@ class Operator:
     async def __call__(self, request, data="/data"):
         node = self.grid[0]
         parts = {"ports": self.ports, "missing": node.missing, "scrub": node.scrub, "request": request, "caller": None}
-        parts |= {"configured": Configured(data), "use_data_directory": self._use}
+        parts |= {"configured": Configured(data), "use_data_directory": self._use, "confirm_move": lambda: None}
         function, names = HANDLERS[type(request)]
         return await function(**{name: parts[name] for name in names})
 

@@ -119,3 +119,9 @@ async def test_a_refused_setting_has_its_field_and_the_call_that_shows_its_plan(
     (remedy,) = refusal.remedies
     plan = await set_survive(*parts, msgspec.convert(remedy.fields, calls.CALLS[remedy.call].record))
     assert (refusal.field, plan.survives_fewer_disks, plan.is_begun) == ("survive", True, False)
+
+
+def test_lowering_says_so_also_while_the_disk_with_the_second_copies_is_away():
+    plan = plan_survive(reports(1, settings=survive(1), n1=machine(2, 2, out=[2])), SOME, 0)
+    assert [each.id for each in plan.lowers] == ["survive.lowers-when-back"]
+    assert plan_survive(reports(1, settings=survive(1), n1=machine(1)), SOME, 0).lowers == ()

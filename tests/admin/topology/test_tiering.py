@@ -36,9 +36,9 @@ def notes(plan) -> list[str]:
 @pytest.mark.parametrize(
     ("hard_disks", "ssds", "said"),
     [
-        ([4, 4], [1, 1], ["enough-ssds", "mirrors-move"]),
+        ([4, 4], [1, 1], ["enough-ssds", "mirrors-move", "last-mirror-moves"]),
         ([4, 4], [1], ["few-ssds", "mirrors-move"]),
-        ([4], [1, 1], ["enough-ssds", "few-hard-disks", "mirrors-move"]),
+        ([4], [1, 1], ["enough-ssds", "few-hard-disks", "mirrors-move", "last-mirror-moves"]),
         ([4, 4], [], ["no-mixed-node"]),
     ],
 )

@@ -8,6 +8,7 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from mys3d import limits
@@ -273,3 +274,15 @@ def test_a_disk_that_returns_after_it_was_unlisted_proves_no_stale_mirror(make_b
     box.plug(1), box.unplug(2), box.lose_note()
     with pytest.raises(Unproven):
         box.keeper()
+
+
+def test_another_disk_at_a_listed_path_is_neither_emptied_nor_overwritten(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    keeper, path = box.keeper(), box.places[2] / finding.LIST_NAME
+    keeper.require_listed(box.places[2])
+    path.write_bytes(theirs := finding.packed(msgspec.structs.replace(finding.read(path), disk="of another node")))
+    with pytest.raises(OSError, match="another disk"):
+        keeper.require_listed(box.places[2])
+    keeper.renew()
+    assert path.read_bytes() == theirs and box.places[2] not in keeper.disks
