@@ -22,8 +22,10 @@ from mys3d.model.access import Authority
 from mys3d.model.names import Instant, NodeId, parse_node_id
 
 DOMAIN: Final = "mys3d"
-_SLACK: Final = datetime.timedelta(days=2)  # a node whose clock is behind must still accept a new certificate
+_SLACK: Final = datetime.timedelta(days=2)  # releases before 0.14 check the dates, by a clock that may be behind
 _VALID: Final = datetime.timedelta(days=365 * 50)  # revocation is membership, not expiry
+# X509_V_FLAG_NO_CHECK_TIME of OpenSSL. A certificate that a wrong clock has dated must not keep the members apart.
+_NO_CHECK_TIME: Final = 0x200000
 
 
 def new_key() -> bytes:
@@ -190,6 +192,7 @@ def _context(protocol: int, folder: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # needed by `trust_certificate`
+    context.verify_flags |= _NO_CHECK_TIME
     context.load_verify_locations(cafile=str(folder / "ca.pem"))
     context.load_cert_chain(str(folder / "node.pem"), str(folder / "node.key"))
     return context

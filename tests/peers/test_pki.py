@@ -1,6 +1,7 @@
 """Chains, pins and names."""
 
 import datetime
+import ssl
 
 import pytest
 from cryptography import x509
@@ -93,3 +94,21 @@ async def test_contexts_allow_only_tls_1_3(cluster, room):
     for context in (pki.server_context(folder), pki.client_context(folder), pki.joining_context()):
         assert context.minimum_version.name == "TLSv1_3"
     assert pki.client_context(folder).check_hostname
+
+
+@pytest.mark.parametrize("error_years", [3, -55])
+def test_members_connect_although_a_wrong_clock_has_dated_their_certificates(tmp_path, room, error_years):
+    now = room.NOW + error_years * 365 * 86_400_000
+    authority, key = pki.new_authority(room.CLUSTER, now), pki.new_key()
+    files = {"ca.pem": authority.certificate, "node.pem": pki.certify_key(authority, key, room.A, now), "node.key": key}
+    for name, text in files.items():
+        (tmp_path / name).write_bytes(text)
+    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client = pki.client_context(tmp_path).wrap_bio(back, there, server_hostname=f"{room.A}.mys3d")
+    server = pki.server_context(tmp_path).wrap_bio(there, back, server_side=True)
+    for side in (client, server):
+        with pytest.raises(ssl.SSLWantReadError):
+            side.do_handshake()
+    client.do_handshake()
+    server.do_handshake()
+    assert pki.node_of(server.getpeercert(binary_form=True)) == room.A
