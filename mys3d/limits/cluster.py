@@ -97,6 +97,13 @@ barrier_deadline_seconds: Final = 5.0  # The timeout for confirming that a node 
 no_majority_seconds: Final = 1.0  # With no majority connected for this long, reads and commands are refused at once.
 clock_error_max_ms: Final = 10_000  # A leader further off the majority's time hands over; allows for late replies.
 clock_skew_max_ms: Final = 2_000  # The leader refuses proposals whose time differs more from its own.
+# A longer jump of the clock, or time switched off, does not count until it is confirmed. S3 allows clients as much.
+clock_gap_ms_max: Final = 15 * 60 * 1000
+clock_look_seconds: Final = 5.0  # How often a node compares its clock with the counted time.
+clock_ask_seconds: Final = 5.0  # The timeout for asking systemd whether the clock is synchronised.
+clock_uncommitted_ms_max: Final = 60_000  # A node that stops after a longer time without entries commits the time.
+clock_stop_seconds: Final = 1.0  # How long it waits for that.
+clock_late_lock_ms_max: Final = 24 * 3600 * 1000  # A default retention that would end later than this is refused.
 apply_slice_seconds: Final = 0.002  # The applier yields to the loop after this long.
 # The clock skew between two nodes that status reports. A proposal also takes time to reach the leader.
 clock_skew_reported_ms: Final = 1_500

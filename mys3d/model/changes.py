@@ -70,9 +70,9 @@ CHANGES_PER_ENTRY: Final = 512  # more than one command makes; consumers keep se
 def sequencer_of(now: Instant, index: LogIndex, position: int) -> int:
     """The number that orders the events of a key. `position`: of the change among those of its log entry.
 
-    Neither the registry's clock nor the log index ever decreases in a cluster, so their sum increases. After a restore
-    the index is lower, but each millisecond that has passed outweighs 1,953 lost entries. MinIO's sequencer is the time
-    in nanoseconds, too. Source: docs/decisions/0064.
+    Neither the registry's latest date nor the log index ever decreases in a cluster, so their sum increases. After a
+    restore the index is lower, but each millisecond that has passed outweighs 1,953 lost entries. MinIO's sequencer is
+    the time in nanoseconds, too. Source: docs/decisions/0064.
     """
     return min(now * _NANOSECONDS_PER_MS + index * CHANGES_PER_ENTRY + position, _SEQUENCER_MAX)
 
@@ -89,6 +89,11 @@ class Happened(msgspec.Struct, frozen=True):
     is_event: bool  # it was queued for a target of events
     position: int = 0  # among the changes of its entry
     requester: Requester | None = None  # None: the entry does not name one
+    latest: Instant = Instant(0)  # as in `Moment`
+
+    @property
+    def sequencer(self) -> int:
+        return sequencer_of(max(self.at, self.latest), self.index, self.position)
 
 
 class Notice(msgspec.Struct, frozen=True, array_like=True):

@@ -191,16 +191,29 @@ def next_local_time(schedule: Schedule, after: int) -> int:
 
 def next_time(schedule: Schedule, after: int) -> int:
     """The first of the fixed times that is later than `after`."""
-    if after < schedule.first_at:
-        return schedule.first_at
+    return schedule.first_at if after < schedule.first_at else _in_step(schedule, after)
+
+
+def _in_step(schedule: Schedule, after: int) -> int:
     every_ms = 1000 * schedule.every_seconds
     return after + every_ms - (after - schedule.first_at) % every_ms
 
 
 def next_backup_at(schedule: Schedule, runs: Runs, now: int) -> int:
-    """A time that is too far ahead was computed from a wrong clock, and must not stop the backups."""
-    planned = max(runs.due_at, runs.retry_at)
-    return now if planned > now + 1000 * (schedule.every_seconds + _DAY_SECONDS) else planned
+    return _corrected(schedule, runs, max(runs.due_at, runs.retry_at), now)
+
+
+def _corrected(schedule: Schedule, runs: Runs, planned: int, now: int) -> int:
+    """A time that is too far ahead came from a wrong clock. It must not stop the backups, nor make one due after each
+    run, so the next one follows the last one by the schedule's interval."""
+    furthest_ms = 1000 * (schedule.every_seconds + _DAY_SECONDS)
+    if planned <= now + furthest_ms:
+        return planned
+    if runs.last is None or runs.last.ended_at > now + limits.clock_gap_ms_max:
+        return now
+    ended_at = runs.last.ended_at
+    local_time = next_local_time(schedule, ended_at)
+    return local_time if 0 < local_time <= ended_at + furthest_ms else _in_step(schedule, ended_at)
 
 
 def due_task(schedule: Schedule, runs: Runs, now: int) -> Task | None:
@@ -228,7 +241,7 @@ def is_overdue(schedule: Schedule, runs: Runs, now: int) -> bool:
     """True when a backup should have been written a while ago, and none is being written."""
     is_writing = runs.running is not None and runs.running.task is Task.BACKUP and is_alive(runs.running, now)
     grace_ms = 1000 * min(schedule.every_seconds, limits.schedule_grace_seconds_max)
-    return not schedule.is_paused and not is_writing and now > runs.due_at + grace_ms
+    return not schedule.is_paused and not is_writing and now > _corrected(schedule, runs, runs.due_at, now) + grace_ms
 
 
 def after_backup(schedule: Schedule, runs: Runs, attempt: Attempt, next_at: int = 0) -> Runs:

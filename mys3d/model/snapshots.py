@@ -32,6 +32,8 @@ class Snapshot(msgspec.Struct, frozen=True, array_like=True):
     bytes_count: int | None = None  # of these objects; None: not known, because the bucket had older versions
     schedule: str = ""  # the period whose schedule took it, and will delete it; empty: it stays until it is deleted
     locked_until: int = 0  # before this time of the registry's clock nothing deletes it; 0: it was never locked
+    counted_at: int = 0  # the counted time at which it was taken; 0: the clock was believed
+    pending_lock_ms: int = 0  # of a lock that was set while the time was unconfirmed, and moves when the time does
 
 
 def fault_of_lock_unit(text: str) -> str:

@@ -150,3 +150,16 @@ def test_a_time_from_a_clock_that_was_far_ahead_does_not_stop_the_verifications(
     runs = replace(FIRST, last_success=ended(Result.SUCCEEDED, now))
     assert due_task(weekly, replace(runs, verify_at=now + 8 * DAY), now) is None
     assert due_task(weekly, replace(runs, verify_at=now + 3650 * DAY), now) is Task.VERIFY
+
+
+@pytest.mark.parametrize("zone", ["", "Europe/Paris"])
+@pytest.mark.parametrize("result", [Result.SUCCEEDED, Result.INCOMPLETE, Result.FAILED])
+def test_a_schedule_that_was_set_by_a_clock_that_was_ahead_runs_once_in_each_interval(zone, result) -> None:
+    schedule = replace(DAILY, at="03:00" if zone else "02:00", time_zone=zone)
+    runs, starts = FIRST, []
+    for now in range(10 * DAY, 13 * DAY, HOUR):
+        if due_task(schedule, runs, now) is Task.BACKUP:
+            starts.append((now - 10 * DAY) // HOUR)
+            runs = schedules.after_backup(schedule, runs, ended(result, now))
+    assert starts == (list(range(72)) if result is Result.FAILED else [0, 2, 26, 50])
+    assert is_overdue(schedule, runs, 15 * DAY)

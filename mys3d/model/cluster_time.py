@@ -1,0 +1,48 @@
+"""The one answer to whether the time can be trusted.
+
+A boot three years ahead looks like three years switched off. So beside the machine's clock the cluster has a counted
+time, which continues the committed time by the time that nodes have been running. While the two are close, the clock
+is believed. After a jump or a long gap they differ until the time is confirmed.
+
+Invariant: what ends goes by the earlier of the two, and what begins by the later one, so nothing ends early.
+Source: docs/decisions/0127.
+"""
+
+import msgspec
+
+from mys3d import limits
+from mys3d.model.names import Instant
+
+
+class Reading(msgspec.Struct, frozen=True, gc=False):
+    """The time at one moment."""
+
+    wall: Instant  # by the machine's clock
+    counted: Instant
+
+    @property
+    def trusted(self) -> Instant:
+        """Locks end and data expires by this time."""
+        return min(self.wall, self.counted)
+
+    @property
+    def date(self) -> Instant:
+        """New things get this date, and schedules run by it."""
+        return max(self.wall, self.counted)
+
+    @property
+    def offset_ms(self) -> int:
+        """How far the clock is ahead of the counted time; negative: behind. 0: it is believed."""
+        return self.wall - self.counted if is_gap(self.wall - self.counted) else 0
+
+
+class Offset(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """What a proposal says of its time, from level 5 on."""
+
+    ms: int  # as `Reading.offset_ms`
+    confirmations_count: int  # that the proposer knew: a later confirmation has replaced the time that it counted from
+
+
+def is_gap(difference_ms: float) -> bool:
+    """True when two times are too far apart for one to continue the other."""
+    return abs(difference_ms) > limits.clock_gap_ms_max

@@ -1,0 +1,41 @@
+"""Which runs of a series are outdated when the newest few are kept: backups, or the snapshots of a period.
+
+Invariant: nothing goes for the sake of a run that is dated before it, and jumps of the clock do not make a series
+rotate faster than its schedule. A run that such a jump caused is kept like any other, but does not count.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from mys3d import limits
+
+_PERIODS_PER_DELAY: Final = 10  # a run may begin up to a tenth of its period late, and the next one still counts
+
+
+class Dates(NamedTuple):
+    """When a run was made."""
+
+    date: int
+    counted: int = 0  # by the cluster's counted time; 0: the clock was believed
+
+
+def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
+    """Which of these runs, oldest first, a jump of the clock has not brought forward."""
+    spacing_ms = period_ms - min(period_ms // _PERIODS_PER_DELAY, limits.clock_gap_ms_max)
+    counts: list[bool] = []
+    last: int | None = None  # the counted time of the last run that was on schedule
+    for before, run in zip((None, *runs), runs, strict=False):
+        is_near_jump = bool(run.counted) or (before is not None and bool(before.counted))
+        is_on_schedule = last is None or not is_near_jump or abs((run.counted or run.date) - last) >= spacing_ms
+        last = (run.counted or run.date) if is_on_schedule else last
+        counts.append(is_on_schedule)
+    return counts
+
+
+def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: int) -> list[int]:
+    """The positions of those runs, oldest first, that may go. `now`: the date of the present run."""
+    counts = on_schedule(runs, period_ms)
+    kept = [position for position, run in enumerate(runs) if counts[position] and run.date <= now][-kept_count:]
+    if len(kept) < kept_count:
+        return []
+    return [position for position in range(kept[0]) if runs[position].date <= now]

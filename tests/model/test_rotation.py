@@ -1,0 +1,28 @@
+"""A series rotates by its schedule, whatever the clock does."""
+
+import pytest
+
+from mys3d.model.rotation import Dates, outdated
+
+DAY = 86_400_000
+
+
+def days(*runs):
+    """A number is a date by a believed clock, and a pair has a date and the counted time."""
+    return [Dates(*(int(DAY * each) for each in (run if isinstance(run, tuple) else (run,)))) for run in runs]
+
+
+@pytest.mark.parametrize(
+    ("runs", "kept_count", "positions"),
+    [
+        pytest.param(days(1, 2), 2, [], id="not full"),
+        pytest.param(days(1, 2, 2.001, 2.002), 2, [0, 1], id="runs on request count"),
+        pytest.param(days(1, (900, 1.1), (1800, 1.2)), 1, [], id="boots ahead"),
+        pytest.param(days(1, (900, 1.1), 1.2), 1, [], id="and the run after the correction"),
+        pytest.param(days(1, (900, 1.1), 1.2, 2), 1, [0, 2], id="the run of the future stays"),
+        pytest.param(days(1, (900, 1.1), (901, 2.1), (902, 3.095)), 2, [0, 1], id="by running time"),
+        pytest.param(days(5, 6, 1), 1, [], id="dated before the others"),
+    ],
+)
+def test_which_runs_go(runs, kept_count, positions):
+    assert outdated(runs, kept_count, DAY, runs[-1].date) == positions
