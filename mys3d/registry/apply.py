@@ -11,8 +11,8 @@ import msgspec
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import InlineBlobs
-from mys3d.model.names import Instant, LogIndex, NodeId, Term
-from mys3d.registry import entries, faults, keys, levels, members, quotas, references, snapshot_rows
+from mys3d.model.names import LogIndex, NodeId, Term
+from mys3d.registry import clock, entries, faults, keys, levels, members, quotas, references, snapshot_rows
 from mys3d.registry.commands import (
     AppendObject,
     Command,
@@ -87,6 +87,8 @@ def fault_of(proposal: Proposal, index: LogIndex) -> str:
         return f"expires at {proposal.expires_at}, which is not within an outcome's life of {index}"
     if not 0 <= proposal.time < faults.NUMBER_STOP:
         return f"time {proposal.time}"
+    if proposal.offset is not None and not 0 <= proposal.time - proposal.offset.ms < faults.NUMBER_STOP:
+        return f"time {proposal.time - proposal.offset.ms}"
     return proposal.command.fault()
 
 
@@ -96,7 +98,8 @@ def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) 
         return known
     if index > proposal.expires_at:
         return Rejected(Reason.EXPIRED, f"at {proposal.expires_at}, applied at {index}")
-    at = Moment(index, _advance(tx, proposal.time), effects, proposal.requester)
+    row, reading = clock.advance(tx, proposal.time, proposal.offset)
+    at = Moment(index, row.time, effects, proposal.requester, False, reading, row.latest)
     attempt = Attempt(tx)
     refusal = None if proposal.fence is None else proposal.fence.refusal(tx)
     outcome = refusal or proposal.command.apply(attempt, at)
@@ -112,15 +115,6 @@ def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) 
             each.clear()
     entries.remember(tx, index, proposal.operation, outcome)
     return outcome
-
-
-def _advance(tx: Transaction, time: Instant) -> Instant:
-    """The registry's clock: a command from a slow clock does not turn it back."""
-    now = entries.now(tx)
-    if time <= now:
-        return now
-    entries.put_now(tx, time)
-    return time
 
 
 def _rows_of(command: Command) -> list[bytes]:

@@ -140,6 +140,17 @@ def bodies_dead(reader: Reader, died_until: Instant, count_max: int | None = Non
     )
 
 
+def bodies_of_the_future(reader: Reader, after: Instant) -> tuple[list[BodyId], list[BodyId]]:
+    """Some bodies that were staged, and some that died, at a later date: by a clock that was ahead."""
+    expires_after = after + limits.staged_lifetime_ms
+    staged = (
+        key for key, row in first_rows(reader, keys.UNFINISHED) if decode_unfinished(row).expires_at > expires_after
+    )
+    dead = (key for key, row in first_rows(reader, keys.DEAD_BODIES) if decode_dead(row).died_at > after)
+    most = limits.reap_bodies_max
+    return list(map(keys.body_id, islice(staged, most))), list(map(keys.body_id, islice(dead, most)))
+
+
 class StageExtent(msgspec.Struct, frozen=True, array_like=True, tag="stage"):
     """Name the next 1 to 256 blobs of a body that is not visible yet; the first extent (`body` None) creates it.
 

@@ -40,6 +40,7 @@ _GROWN: Final[Mapping[str, int]] = {
     "Member": 10,
     "NamedPolicy": 11,
     "Noted": 8,
+    "NowRow": 2,
     "Part": 6,
     "PartTableRow": 2,
     "Reference": 3,

@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from mys3d.model.changes import Requester
+from mys3d.model.cluster_time import Offset
 from mys3d.model.names import Instant, LogIndex, OperationId
 from mys3d.registry.accounts import PutAccountDocument
 from mys3d.registry.appends import Appending, AppendObject
@@ -28,6 +29,7 @@ from mys3d.registry.buckets import (
     TagBucket,
 )
 from mys3d.registry.carried import ReportStored
+from mys3d.registry.clock import ConfirmTime
 from mys3d.registry.cluster import (
     BumpGcEpoch,
     ChangeSettings,
@@ -121,6 +123,7 @@ from mys3d.registry.users import (
 
 _WITHOUT_REQUESTER: Final = b"\x95"  # MessagePack: an array of five, which is all that releases 0.1 and 0.2 write
 _WITHOUT_FENCE: Final = b"\x96"  # an array of six, as release 0.12 writes with a requester
+_WITHOUT_OFFSET: Final = b"\x97"  # an array of seven, as release 0.13 writes with a fence
 
 Command = (
     InitialiseCluster
@@ -255,6 +258,7 @@ Command = (
     | DropCodingPlan
     | SetForm
     | DropChanges
+    | ConfirmTime
     | CompareRows
     | CondemnRows
 )
@@ -266,10 +270,11 @@ class Proposal(msgspec.Struct, frozen=True, array_like=True):
     format: int
     operation: OperationId
     expires_at: LogIndex  # apply refuses it beyond this log index, as definitely not applied
-    time: Instant  # the proposer's clock; the registry's `now` never runs backwards
+    time: Instant  # the proposer's clock; see registry/clock.py
     command: Command
     requester: Requester | None = None  # left out of the bytes while it is None; see ports/requesters.py
     fence: SecretFence | None = None  # likewise; see ports/secret_fences.py
+    offset: Offset | None = None  # likewise; see consensus/timekeeper.py
 
 
 _decoder: Final = msgspec.msgpack.Decoder(Proposal)
@@ -277,9 +282,11 @@ _decoder: Final = msgspec.msgpack.Decoder(Proposal)
 
 def encode_proposal(proposal: Proposal) -> bytes:
     data = encode(proposal)
-    if proposal.fence is not None:
+    if proposal.offset is not None:
         return data
-    return _WITHOUT_REQUESTER + data[1:-2] if proposal.requester is None else _WITHOUT_FENCE + data[1:-1]
+    if proposal.fence is not None:
+        return _WITHOUT_OFFSET + data[1:-1]
+    return _WITHOUT_REQUESTER + data[1:-3] if proposal.requester is None else _WITHOUT_FENCE + data[1:-2]
 
 
 def decode_proposal(payload: bytes) -> Proposal:
@@ -320,6 +327,7 @@ __all__ = [
     "CompleteUpload",
     "CondemnRows",
     "ConfirmImport",
+    "ConfirmTime",
     "CopyObject",
     "CountBucket",
     "CreateBucket",

@@ -14,6 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
+from mys3d.model.cluster_time import Reading
 from mys3d.model.names import Instant, LogIndex, OperationId, Term
 from mys3d.registry import keys, members
 from mys3d.registry.codec import FORMAT, RowDamaged, decoder, encode
@@ -35,10 +36,20 @@ class AppliedRow(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NowRow(msgspec.Struct, frozen=True, array_like=True):
-    """The registry's clock: the latest time any command carried."""
+    """The registry's clock as of the last command. `registry/clock` moves it."""
 
     format: int
-    time: Instant
+    time: Instant  # the date that the command gave to new things
+    counted: Instant = Instant(0)  # 0: it equals `time`
+    offset_ms: int = 0  # as `Reading.offset_ms`
+    latest: Instant = Instant(0)  # the latest date that was ever given; 0: it is `time`
+    confirmations_count: int = 0
+    has_pending_locks: bool = False  # some snapshot may have a `pending_lock_ms`
+
+    @property
+    def reading(self) -> Reading:
+        counted = self.counted or self.time
+        return Reading(Instant(counted + self.offset_ms), counted)
 
 
 class OutcomeRow(msgspec.Struct, frozen=True, array_like=True):
@@ -88,13 +99,30 @@ def put_applied(tx: Transaction, index: LogIndex, term: Term) -> None:
     tx.put(keys.APPLIED, encode(AppliedRow(FORMAT, index, term)))
 
 
-def now(reader: Reader) -> Instant:
+def clock(reader: Reader) -> NowRow:
     row = reader.get(keys.NOW)
-    return Instant(0) if row is None else _now(row).time
+    return NowRow(FORMAT, Instant(0)) if row is None else _now(row)
+
+
+def put_clock(tx: Transaction, row: NowRow) -> None:
+    tx.put(keys.NOW, encode(row))
+
+
+def now(reader: Reader) -> Instant:
+    return clock(reader).time
+
+
+def latest(reader: Reader) -> Instant:
+    """No row has a later date."""
+    row = clock(reader)
+    return max(row.time, row.latest)
 
 
 def put_now(tx: Transaction, time: Instant) -> None:
-    tx.put(keys.NOW, encode(NowRow(FORMAT, time)))
+    """Move all times of the clock by the same amount, outside of a command."""
+    row = clock(tx)
+    counted, last = (Instant(each and each + time - row.time) for each in (row.counted, row.latest))
+    put_clock(tx, msgspec.structs.replace(row, time=time, counted=counted, latest=last))
 
 
 def outcome(reader: Reader, operation: OperationId) -> Outcome | None:

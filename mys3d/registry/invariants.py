@@ -169,7 +169,7 @@ def _check_keys(reader: Reader) -> Iterator[str]:
 def _check_log(reader: Reader) -> Iterator[str]:
     """Nothing is newer than the last applied entry, nor than the registry's clock."""
     index, _ = entries.applied(reader)
-    now = entries.now(reader)
+    now = entries.latest(reader)
     for key, version in versions.all_versions(reader):
         if version.id > index or version.modified_at > now:
             yield f"row {key.hex()}: version {version.id} at {version.modified_at} is newer than entry {index}"

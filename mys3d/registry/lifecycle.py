@@ -95,7 +95,7 @@ class RunLifecycle(msgspec.Struct, frozen=True, array_like=True, tag="lifecycle"
         lifecycle = LIFECYCLE.of(tx, self.bucket)
         if lifecycle is None or imports.is_paused(tx, self.bucket):
             return Applied(at.index)
-        judge, before = Judge(tx, bucket, lifecycle, at.now), progress(tx, self.bucket)
+        judge, before = Judge(tx, bucket, lifecycle, at.trusted), progress(tx, self.bucket)
         room, counts = bodies.Room(len(self.steps), limits.version_rows_max), dict(before.counts)
         for step in reversed(self.steps[: judge.steps_max]):  # oldest first: the version above one gives its age
             done = _take(tx, at, judge, step, room)

@@ -65,6 +65,7 @@ LATIN_FIELDS: Final = 4  # from this level on, an object says which of its heade
 SOSAPI: Final = 4  # from this level on, a node answers for the two objects of Veeam's SOSAPI
 LOST_COPIES: Final = 4  # from this level on, no older version replaces the replica of one that was given up
 WRITE_PAUSES: Final = 4  # from this level on, replication pauses between writes to a key if its target needs that
+COUNTED_TIME: Final = 5  # from this level on, a jump of the clock or a long gap counts only once it is confirmed
 MAINTENANCE_WINDOWS: Final = 4  # from this level on, routine work can wait for a maintenance window
 WRONG_SHARDS: Final = 4  # from this level on, a node tells the fingerprints of its shards, and quarantines wrong ones
 

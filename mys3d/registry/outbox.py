@@ -46,14 +46,16 @@ def note(tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, what: Wh
             is_event = True
     if at.is_silent:
         return
-    at.effects.changes.append(Happened(at.index, at.now, bucket, key, what, version, is_event, position, at.requester))
+    at.effects.changes.append(
+        Happened(at.index, at.now, bucket, key, what, version, is_event, position, at.requester, at.latest)
+    )
 
 
 def _add_event(tx: Transaction, at: Moment, row: Noted, notices: dict[BucketId, Notice]) -> None:
     """While a member runs release 0.2, the rows are those that it writes, and the queues have no limit."""
     is_upgraded = members.lowest_level(tx) >= members.EVENT_DETAILS
     if is_upgraded:
-        sequencer = sequencer_of(at.now, at.index, len(at.effects.changes))
+        sequencer = sequencer_of(max(at.now, at.latest), at.index, len(at.effects.changes))
         row = msgspec.structs.replace(row, sequencer=sequencer, requester=at.requester)
     for queue, notice in notices.items():
         grown = _append(tx, Stream.EVENTS, queue, row, notice)

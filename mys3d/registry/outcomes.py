@@ -10,6 +10,7 @@ import msgspec
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef
 from mys3d.model.changes import Happened, Requester
+from mys3d.model.cluster_time import Reading
 from mys3d.model.digest import Digest
 from mys3d.model.names import BodyId, BucketId, Instant, LogIndex, ObjectKey, UploadId, VersionId
 
@@ -39,10 +40,25 @@ class Moment(msgspec.Struct, frozen=True):
     """The place in the log at which a command is applied, and the registry's clock there. Rules know no other time."""
 
     index: LogIndex
-    now: Instant
+    now: Instant  # the date of what is made now; nothing ends by it
     effects: Effects = msgspec.field(default_factory=Effects)
     requester: Requester | None = None  # for events; None: the entry does not name one
     is_silent: bool = False  # its changes of objects cause no events
+    reading: Reading | None = None  # None: below level 5, where `now` is the only time
+    latest: Instant = Instant(0)  # the latest date that was ever given; 0: it is `now`
+
+    @property
+    def trusted(self) -> Instant:
+        """Locks end and data expires by this time."""
+        return self.now if self.reading is None else self.reading.trusted
+
+    @property
+    def counted(self) -> Instant:
+        return self.now if self.reading is None else self.reading.counted
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        return self.reading is not None and self.reading.offset_ms != 0
 
 
 class BucketMade(msgspec.Struct, frozen=True, array_like=True, tag="mb"):

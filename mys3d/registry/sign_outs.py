@@ -71,7 +71,7 @@ class SignOut(msgspec.Struct, frozen=True, array_like=True, tag="signout"):
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         key = keys.sign_outs(self.person)
-        _drop_expired(tx, key, at.now)
+        _drop_expired(tx, key, at.trusted)
         row = tx.get(key)
         before = SignOuts(FORMAT, self.until) if row is None else _row(row)
         ended = sorted({*before.ended, (self.issued_at, self.session)})

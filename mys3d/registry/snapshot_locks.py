@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.names import BucketId
+from mys3d.model.cluster_time import Reading
+from mys3d.model.names import BucketId, Instant
 from mys3d.model.snapshot_schedules import SnapshotSchedule
 from mys3d.model.snapshots import Snapshot, SnapshotId, fault_of_lock, fault_of_name
 from mys3d.registry import buckets, entries, faults, keys, mass_changes, snapshots
@@ -36,14 +37,13 @@ class LockSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="locksnap")
         return fault or fault_of_lock(self.seconds)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
-        snapshot, until = snapshots.find(tx, self.bucket, self.name), at.now + 1000 * self.seconds
+        snapshot = snapshots.find(tx, self.bucket, self.name)
         if snapshot is None or snapshot.id != self.snapshot:
             return Rejected(Reason.NO_SUCH_SNAPSHOT, self.name)
-        if until <= max(snapshot.locked_until, at.now):
+        if not self.seconds or not extend(tx, at, self.bucket, replace(snapshot, schedule=""), 1000 * self.seconds):
             return Applied(at.index)
-        extend(tx, self.bucket, replace(snapshot, schedule=""), until)
-        takes_slot = bool(snapshot.schedule) or snapshot.locked_until <= at.now
-        return (refusal_of_slots(tx, self.bucket, at.now) if takes_slot else None) or Applied(at.index)
+        takes_slot = bool(snapshot.schedule) or snapshot.locked_until <= at.trusted
+        return (refusal_of_slots(tx, self.bucket, at.trusted) if takes_slot else None) or Applied(at.index)
 
 
 class CreateLockedSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snaplocked"):
@@ -80,9 +80,39 @@ class ReleaseSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="releas
         return Applied(at.index)
 
 
-def extend(tx: Transaction, bucket: BucketId, snapshot: Snapshot, until: int) -> None:
-    if until > snapshot.locked_until:
-        tx.put(keys.snapshot(bucket, snapshot.name), encode(replace(snapshot, locked_until=until)))
+def extend(tx: Transaction, at: Moment, bucket: BucketId, snapshot: Snapshot, duration_ms: int) -> bool:
+    """Lock a snapshot for so long from now. False: it is locked for longer.
+
+    While the time is unconfirmed, the end of a lock is not known as a date. It then lasts for its duration in running
+    time, and `carry_over` keeps the rest of it when the time moves.
+    """
+    is_pending = at.is_unconfirmed and duration_ms > 0
+    until = max(snapshot.locked_until, (at.trusted if at.is_unconfirmed else at.counted) + duration_ms)
+    pending_ms = max(snapshot.pending_lock_ms, duration_ms if is_pending else 0)
+    if (until, pending_ms) == (snapshot.locked_until, snapshot.pending_lock_ms):
+        return False
+    locked = replace(snapshot, locked_until=until, pending_lock_ms=pending_ms)
+    tx.put(keys.snapshot(bucket, snapshot.name), encode(locked))
+    if is_pending:
+        entries.put_clock(tx, replace(entries.clock(tx), has_pending_locks=True))
+    return True
+
+
+def carry_over(tx: Transaction, before: Instant, after: Reading) -> bool:
+    """The trusted time moves by more than running time: give pending locks what was left of them. True: some are still
+    pending.
+
+    LIMIT: it reads the rows of all snapshots, once for each jump of the clock that follows such a lock.
+    """
+    rows = ((key, snapshots.decode_snapshot(row)) for key, row in tx.scan(*keys.stretch(keys.SNAPSHOTS)))
+    has_pending = False
+    for key, snapshot in [(key, snapshot) for key, snapshot in rows if snapshot.pending_lock_ms]:
+        left_ms = max(0, min(snapshot.pending_lock_ms, snapshot.locked_until - before))
+        until = max(snapshot.locked_until, after.trusted + left_ms if left_ms else 0)
+        pending_ms = left_ms if after.offset_ms else 0
+        tx.put(key, encode(replace(snapshot, locked_until=until, pending_lock_ms=pending_ms)))
+        has_pending |= pending_ms > 0
+    return has_pending
 
 
 def refusal_of_slots(reader: Reader, bucket: BucketId, now: int) -> Rejected | None:
@@ -98,5 +128,5 @@ def has_protected(reader: Reader) -> bool:
     schedules = (SCHEDULE.of(reader, bucket) for bucket, _ in buckets.names(reader))
     if any(each is not None and each.locks.longest for each in schedules):  # a key taken now would break its next locks
         return True
-    now, rows = entries.now(reader), reader.scan(*keys.stretch(keys.SNAPSHOTS))
+    now, rows = entries.clock(reader).reading.trusted, reader.scan(*keys.stretch(keys.SNAPSHOTS))
     return any(mass_changes.alarms(reader)) or any(snapshots.decode_snapshot(row).locked_until > now for _, row in rows)

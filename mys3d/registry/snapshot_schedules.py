@@ -16,7 +16,8 @@ from mys3d import limits
 from mys3d.config.local_time import ZONE_NAME
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, Instant
-from mys3d.model.snapshot_schedules import Locks, Period, Retention, ScheduleSettings, SnapshotSchedule
+from mys3d.model.rotation import Dates, outdated
+from mys3d.model.snapshot_schedules import HOUR_MS, Locks, Period, Retention, ScheduleSettings, SnapshotSchedule
 from mys3d.model.snapshots import fault_of_lock
 from mys3d.registry import buckets, faults, keys, mass_changes, snapshot_locks, snapshots
 from mys3d.registry.codec import FORMAT, decoder, encode
@@ -110,8 +111,8 @@ class SetProtectedSchedule(msgspec.Struct, frozen=True, array_like=True, tag="sn
         if (excess := -snapshots.room(tx, bucket, after)) > 0:
             most = limits.snapshots_max
             return Rejected(Reason.TOO_MANY, f"{name} would exceed {most} snapshots: delete {excess} of them first")
-        has_locks = any(each.locked_until > at.now for each in snapshots.of_bucket(tx, bucket))
-        return (snapshot_locks.refusal_of_slots(tx, bucket, at.now) if has_locks else None) or outcome
+        has_locks = any(each.locked_until > at.trusted for each in snapshots.of_bucket(tx, bucket))
+        return (snapshot_locks.refusal_of_slots(tx, bucket, at.trusted) if has_locks else None) or outcome
 
     def changed(self, settings: ScheduleSettings) -> ScheduleSettings:
         """A period that is off has no lock, and a schedule that is off has no settings."""
@@ -161,7 +162,7 @@ class ApplyPendingSchedule(msgspec.Struct, frozen=True, array_like=True, tag="sn
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         pending = pending_of(tx, self.bucket)
-        if pending is None or at.now < pending.due_at:
+        if pending is None or at.trusted < pending.due_at:
             return Applied(at.index)
         tx.delete(keys.pending_schedule(self.bucket))
         return _set(tx, at, self.bucket, pending.settings)
@@ -172,7 +173,7 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
 
     bucket: BucketId
     period: Period
-    time: Instant  # the leader's; unlike the registry's clock, it returns when wrong clocks are corrected
+    time: Instant  # the leader's date
     previous: int | None  # `SnapshotSchedule.taken` as the leader saw it, so that a late command has no effect
     offset_ms: int = 0  # of the schedule's time zone at `time`, as the leader has looked it up
 
@@ -231,7 +232,9 @@ def _protect(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSe
     own = snapshots.of_bucket(tx, bucket)
     for period in (each for each in Period if settings.locks.of(each)):
         for snapshot in (each for each in own if each.schedule == period):
-            snapshot_locks.extend(tx, bucket, snapshot, snapshot.created_at + 1000 * settings.locks.of(period))
+            age_ms = at.counted - (snapshot.counted_at or snapshot.created_at)
+            if age_ms >= 0 or not snapshot.locked_until:  # one that is dated in the future is locked once, from now
+                snapshot_locks.extend(tx, at, bucket, snapshot, 1000 * settings.locks.of(period) - max(0, age_ms))
     mass_changes.watch(tx, at, bucket, settings, own)
 
 
@@ -239,7 +242,9 @@ def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period
     present = snapshots.of_bucket(tx, bucket)
     own = [snapshot for snapshot in present if snapshot.schedule == period]
     needed = (*snapshots.in_use(tx, bucket), *(each.id for each in mass_changes.held(tx, bucket, present)))
-    if expired := [each for each in own[:-kept_count] if each.id not in needed and each.locked_until <= at.now]:
+    dates = [Dates(each.created_at, each.counted_at) for each in own]
+    old = (own[position] for position in outdated(dates, kept_count, period.hours * HOUR_MS, at.now))
+    if expired := [each for each in old if each.id not in needed and each.locked_until <= at.trusted]:
         snapshots.delete(tx, bucket, expired)
 
 

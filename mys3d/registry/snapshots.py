@@ -214,7 +214,8 @@ class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
         held, snapshot = counters.held(tx, bucket.id), SnapshotId(at.index)
         count = None if held is None else held.objects_count
         size = held.bytes_count if held is not None and held.versions_count == count else None
-        record = Snapshot(FORMAT, snapshot, self.name, at.now, count, size, self.schedule)
+        counted_at = at.counted if at.is_unconfirmed else 0
+        record = Snapshot(FORMAT, snapshot, self.name, at.now, count, size, self.schedule, counted_at=counted_at)
         tx.put(keys.snapshot(bucket.id, self.name), encode(record))
         if not bucket.highest_snapshot and links.is_enabled(tx):  # it has no saved rows of an earlier release
             links.put_cursor(tx, bucket.id, None)
@@ -239,7 +240,7 @@ class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap")
             return Rejected(Reason.NO_SUCH_SNAPSHOT, self.name)
         if snapshot.id in in_use(tx, self.bucket):
             return refusal_during_restore(tx, self.bucket)
-        if (refusal := refusal_of_deletion(tx, self.bucket, [snapshot], at.now)) is not None:
+        if (refusal := refusal_of_deletion(tx, self.bucket, [snapshot], at.trusted)) is not None:
             return refusal
         delete(tx, self.bucket, [snapshot])
         return Applied(at.index)
@@ -255,7 +256,7 @@ class DeleteBucketWithSnapshots(msgspec.Struct, frozen=True, array_like=True, ta
         return faults.number(self.bucket) or faults.names(self.name)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
-        if (refusal := refusal_of_bucket_deletion(tx, self.bucket, at.now)) is not None:
+        if (refusal := refusal_of_bucket_deletion(tx, self.bucket, at.trusted)) is not None:
             return refusal
         if snapshots := of_bucket(tx, self.bucket):
             delete(tx, self.bucket, snapshots)

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from mys3d.errors import Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.buckets import Versioning
-from mys3d.model.changes import What
+from mys3d.model.changes import Stream, What
 from mys3d.model.names import NULL_VERSION, BucketId, ObjectKey, VersionId
 from mys3d.model.objects import History, Version, marker
 from mys3d.registry import bodies, buckets, counters, keys, mass_changes, outbox, references, snapshot_rows, trash
@@ -134,6 +134,8 @@ def create(
     """
     versioning = buckets.versioning(tx, bucket) if versioning is None else versioning
     assert versioning is not None, f"bucket {bucket} is there"
+    if at.latest and (versioning is not Versioning.NEVER or Stream.REPLICATION in buckets.streams(tx, bucket)):
+        version = _in_order(at, version, before or newest_hidden(tx, bucket, key))
     if versioning is Versioning.ENABLED:
         version = replace(version, is_null=False)
         replaced = None
@@ -151,6 +153,18 @@ def create(
     counters.change(tx, bucket, key, made=version, gone=replaced, before=before, after=version)
     outbox.note(tx, at, bucket, key, what, version)
     return Applied(at.index, VersionPut(version.id, version.modified_at, version.is_null))
+
+
+def _in_order(at: Moment, version: Version, below: Version | None) -> Version:
+    """After the clock went back: clients and other sites order versions by date, so none is dated before the one below.
+
+    A replica or an imported version keeps the date of its origin.
+    """
+    if below is None or below.arrived_at <= at.now or (version.history is not None and version.history.origin):
+        return version
+    if version.renamed_at == at.now:
+        return replace(version, renamed_at=below.arrived_at)
+    return replace(version, modified_at=below.arrived_at) if version.modified_at == at.now else version
 
 
 def revived(tx: Transaction, at: Moment, bucket: BucketId, old: Version) -> Version:
@@ -222,6 +236,9 @@ def remove_visible(
         outbox.note(tx, at, bucket, key, What.EXPIRE if by_rule else What.DELETE, before)
         return VersionRemoved(key, existed=True)
     is_null = versioning is Versioning.SUSPENDED
+    made = marker(FORMAT, VersionId(at.index), is_null, at.now)
+    if at.latest:
+        made = _in_order(at, made, before or newest_hidden(tx, bucket, key))
     replaced = _take_null(tx, bucket, key, before, versioning) if is_null else None
     if before is not None:
         drop_live(tx, at, bucket, key)
@@ -229,7 +246,6 @@ def remove_visible(
             hide(tx, bucket, key, before)
     if replaced is not None:
         retire(tx, at, bucket, key, replaced, None if is_renamed and replaced is before else _CAUSES[by_rule], room)
-    made = marker(FORMAT, VersionId(at.index), is_null, at.now)
     if by_rule:
         made = replace(made, history=History(is_local=True))
     hide(tx, bucket, key, made)

@@ -18,7 +18,9 @@ from tests.released.shapes import ONE_OF, record_name, shapes_of, unguarded_chan
 
 LAST = RELEASES[-1]
 # Changes since the last release that the tables cannot see, each with the code that waits for the present level.
-GUARDED_BY_HAND: dict[str, str] = {}
+GUARDED_BY_HAND = {
+    "Proposal(format) gained offset: NoneType | Offset(ms) = None": "consensus.timekeeper.Timekeeper.for_proposal",
+}
 
 
 def series_of(version: str) -> str:
