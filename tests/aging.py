@@ -50,7 +50,7 @@ class Store:
         self.clock = FakeClock(NOW, stands=True)
         self.ports = replace(client.services.ports, clock=self.clock)
         self.registry = self.ports.registry
-        self.registry.cluster._clock = self.clock
+        self.registry.cluster.believe(self.clock)
         self.id = buckets.find(self.registry.view(), "photos").id
 
     async def __call__(self, method: str, rest: str, body: bytes = b"", headers: Any = None) -> Any:

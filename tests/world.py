@@ -16,12 +16,17 @@ class FakeClock:
 
     date: int = DATE
     stands: bool = False
+    has_time_source: bool = False
 
     def now(self) -> Instant:
         return Instant(self.date if self.stands else self.date + int(trio.current_time() * 1000))
 
     def monotonic(self) -> float:
         return trio.current_time()
+
+    async def is_synchronized(self) -> bool:
+        await trio.lowlevel.checkpoint()
+        return self.has_time_source
 
 
 class FakeEntropy:

@@ -1,11 +1,11 @@
-"""The time that a majority of the voters has reached.        Floor: driver. Called by: raft.
+"""The time on which the voters agree.
 
-Law: the registry's clock is the latest time in any entry and never runs backwards, so one entry from the future would
-end every retention for good. A leader therefore appends a proposal only if a majority of the voters vouches for its
-time. Their clocks arrive with their replies, and are carried forward by the leader's monotonic clock.
+Invariant: a leader appends a proposal only if a majority of the voters vouches for its time. If no majority agrees, the
+voter whose clock continues the committed time is believed, and if there is none, nothing is appended. The clocks of the
+voters arrive with their replies, and are carried forward by the leader's monotonic clock.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
 import msgspec
@@ -13,6 +13,7 @@ from pysyncobj.node import Node
 
 from mys3d import limits
 from mys3d.consensus import membership
+from mys3d.model.cluster_time import is_gap
 from mys3d.ports import Clock
 
 
@@ -44,6 +45,7 @@ class Clocks:
     def __init__(self, clock: Clock) -> None:
         self._clock: Final = clock
         self._offsets_ms: Final[dict[Node, float | None]] = {}  # from our monotonic clock; None: it sends no time
+        self.expected: Callable[[], Sequence[int]] = tuple  # as `Timekeeper.expected`
 
     def note(self, node: Node, now: int) -> None:
         """`now` 0: the node runs an earlier release, and counts as agreeing with this one."""
@@ -66,15 +68,34 @@ class Clocks:
             return set()
         return {node for node in others if node in self._offsets_ms and _is_near(self._time(node), agreed)}
 
+    def is_doubted(self, others: Collection[Node]) -> bool:
+        """True when enough voters were heard, and this node's clock is not believed."""
+        return len(self._times(others)) >= _majority(others) and self.latest(others) is None
+
     def _agreed(self, others: Collection[Node]) -> float | None:
-        """Of three voters the time in the middle, of two the earlier one. None: too few were heard."""
-        times = sorted([self._clock.now(), *[self._time(node) for node in others if node in self._offsets_ms]])
-        majority = (len(others) + 1) // 2 + 1
-        return times[-majority] if len(times) >= majority else None
+        """The time of a majority, or else the one that continues the committed time. None: there is no such time."""
+        times, majority = self._times(others), _majority(others)
+        if len(times) < majority:
+            return None
+        reached, expected = times[-majority], self.expected()
+        if not expected or sum(_is_near(each, reached) for each in times) >= majority:
+            return reached
+        for wanted in expected:
+            distance, nearest = min((abs(each - wanted), each) for each in times)
+            if not is_gap(distance):
+                return nearest
+        return None
+
+    def _times(self, others: Collection[Node]) -> list[float]:
+        return sorted([self._clock.now(), *[self._time(node) for node in others if node in self._offsets_ms]])
 
     def _time(self, node: Node) -> float:
         offset = self._offsets_ms[node]
         return self._clock.now() if offset is None else offset + 1000 * self._clock.monotonic()
+
+
+def _majority(others: Collection[Node]) -> int:
+    return (len(others) + 1) // 2 + 1
 
 
 def _is_near(one: float, other: float) -> bool:

@@ -35,10 +35,12 @@ from mys3d.consensus.snapshot import Snapshots, SnapshotStore
 from mys3d.consensus.spilling import Spilling
 from mys3d.consensus.store_faults import StoreDamaged, again
 from mys3d.consensus.ticker import Sync, Ticker
+from mys3d.consensus.timekeeper import Timekeeper
 from mys3d.consensus.transport import RaftTransport
 from mys3d.consensus.writer import own_thread
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
+from mys3d.model.cluster_time import Reading
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import SPENT, AppliedEntry, Clock, Entropy, RaftStatus, SnapshotOffer, Wire
 from mys3d.ports.requesters import requester_of
@@ -100,15 +102,8 @@ class Consensus:
         self.raft = Raft(node, self._journal, self._transport, clock, dice, voters, life)
         self.ticker = Ticker(self.raft, clock, sync, self._after_tick, self._after_sync)
         self.reach = Reach(self.raft, clock)
-        self.proposer = Proposer(
-            self.raft,
-            clock,
-            entropy,
-            machine.encode,
-            self.ticker.wake,
-            lambda: self.reach.has_no_majority,
-            lambda operation: machine.outcome(store.reader(), operation),
-        )
+        self.timekeeper = Timekeeper(node, clock)
+        self.proposer = self._make_proposer(entropy)
         self.applier = Applier(self.raft, store, machine, clock, self.proposer.settled)
         self.applier.distrust = store.distrust
         self.read_index = ReadIndex(self.raft, clock)
@@ -119,14 +114,37 @@ class Consensus:
         self._threads = trio.CapacityLimiter(scan_threads_max)
         self.comparing = Comparing(node, lambda kept: kept.enter_context(store.snapshot()), self._stand_down)
         self.applier.subscribers.add(self.comparing.on_applied, (CompareRows, CondemnRows))
+        self._keep_time()
         self._seen_leader = (0, "")
         self._damage: StoreDamaged | None = None
         self._damaged = trio.Event()
         self._handed_over_at = self._compared_clocks_at = 0.0
+        self._is_clock_doubted = False
         self.raft.start(applied)
         self.spilling = Spilling(self.raft, store, clock, self.ticker.wake)
         self.compaction = Compaction(self.raft, log_keep_entries, self.snapshots.held_index, self.spilling.before_trim)
         self._purge = Purge(self.raft, store, self.snapshots, self.spilling, self.installer, sync, self.ticker.wake)
+
+    def _make_proposer(self, entropy: Entropy) -> Proposer:
+        return Proposer(
+            self.raft,
+            self._clock,
+            entropy,
+            self._machine.encode,
+            self.ticker.wake,
+            lambda: self.reach.has_no_majority,
+            lambda operation: self._machine.outcome(self._store.reader(), operation),
+            lambda: self.timekeeper.for_proposal(self._store.reader()),
+        )
+
+    def _keep_time(self) -> None:
+        def observe(*_: object) -> None:
+            self.timekeeper.observe(self._store.reader())
+
+        observe()
+        self.subscribe(observe)
+        self.on_replaced(observe)
+        self.raft.clocks.expected = self.timekeeper.expected
 
     @property
     def is_stale(self) -> bool:
@@ -252,7 +270,11 @@ class Consensus:
             compared=self.comparing.found(),
             awaits_promotion=raft.awaits_promotion(),
             is_stalled=raft.is_stalled,
+            refuses_clocks=raft.is_leader() and self._is_clock_doubted,
         )
+
+    def time(self) -> Reading:
+        return self.timekeeper.read()
 
     def subscribe(
         self, listener: Callable[[Sequence[AppliedEntry]], None], kinds: Iterable[type[Command]] | None = None
@@ -425,7 +447,7 @@ class Consensus:
         """A leader with a wrong clock takes no proposals, so it hands over to a voter that can."""
         raft, now = self.raft, self._clock.monotonic()
         if now - self._compared_clocks_at >= hand_over_seconds and raft.is_leader():
-            self._compared_clocks_at = now
+            self._compared_clocks_at, self._is_clock_doubted = now, raft.clocks.is_doubted(raft.voters)
             if raft.hand_over(raft.clocks.better(raft.voters)):
                 log.error("this node hands over: its clock differs from those of the other voters", node=self.node)
 

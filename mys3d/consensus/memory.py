@@ -12,8 +12,10 @@ import trio
 
 from mys3d import limits
 from mys3d.consensus.subscribers import Subscribers
+from mys3d.consensus.timekeeper import Timekeeper
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.changes import Requester
+from mys3d.model.cluster_time import Offset, Reading
 from mys3d.model.names import Instant, LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock, Compared, RaftStatus
 from mys3d.ports.requesters import requester_of
@@ -56,7 +58,7 @@ class MemoryCluster:
         self.term = Term(1)
         self.incarnations: Final[dict[NodeId, bytes]] = {}  # of nodes that a test restarts in another one
         self._leader: NodeId | None = None
-        self._clock = clock
+        self.clock = clock
         self._operations_count = 0
 
     def registry(self, node: NodeId) -> "MemoryRegistry":
@@ -117,12 +119,21 @@ class MemoryCluster:
         applied_index: LogIndex,
         requester: Requester | None = None,
         fence: SecretFence | None = None,
+        offset: Offset | None = None,
     ) -> Proposal:
         self._operations_count += 1
         operation = OperationId(self._operations_count.to_bytes(16, "big"))
-        now = Instant(_first_instant + self._operations_count) if self._clock is None else self._clock.now()
         expires_at = LogIndex(applied_index + limits.operation_lifetime_entries)
-        return Proposal(FORMAT, operation, expires_at, now, command, requester, fence)
+        return Proposal(FORMAT, operation, expires_at, self.now(), command, requester, fence, offset)
+
+    def believe(self, clock: Clock) -> None:
+        """Take all times from this clock, and believe its jumps: for tests in which days pass at once."""
+        self.clock = clock
+        for registry in self.nodes.values():
+            registry.timekeeper = None
+
+    def now(self) -> Instant:
+        return Instant(_first_instant + self._operations_count) if self.clock is None else self.clock.now()
 
     def _voters(self) -> tuple[NodeId, ...]:
         """The voters according to the longest log; before the first entry every node votes."""
@@ -146,6 +157,19 @@ class MemoryRegistry:
     _subscribers: Subscribers = field(default_factory=Subscribers)
     _compared: list[Compared] = field(default_factory=list)
     _moved: trio.Event = field(default_factory=trio.Event)
+    timekeeper: Timekeeper | None = None  # None: every time is believed
+
+    def __post_init__(self) -> None:
+        self.restart_clock()
+
+    def restart_clock(self) -> None:
+        """Forget the running time, as a node does that starts again."""
+        if self.cluster.clock is not None:
+            self.timekeeper = Timekeeper(self.node, self.cluster.clock)
+            self.timekeeper.observe(self.rows)
+
+    def time(self) -> Reading:
+        return Reading(self.cluster.now(), self.cluster.now()) if self.timekeeper is None else self.timekeeper.read()
 
     async def propose(self, command: Command) -> Applied:
         """Raises Rejected, Unavailable (no majority is connected), OutcomeUnknown (not applied here in time)."""
@@ -158,7 +182,8 @@ class MemoryRegistry:
         if why := obstacle(self.rows, command):
             raise Unavailable(why)
         requester = requester_of(self.rows, command, self.node)
-        proposal = self.cluster.proposal(command, self.applied_index, requester, fence)
+        offset = None if self.timekeeper is None else self.timekeeper.for_proposal(self.rows)[1]
+        proposal = self.cluster.proposal(command, self.applied_index, requester, fence, offset)
         index = self.cluster.append(LogEntry(self.cluster.term, encode_proposal(proposal)))
         with trio.move_on_after(limits.propose_deadline_seconds):
             await self._until(index)
@@ -263,6 +288,8 @@ class MemoryRegistry:
         if self.is_paused or self.is_isolated:
             return
         entries = [entry for entry in map(self._apply, self.cluster.log[self.applied_index :]) if entry is not None]
+        if entries and self.timekeeper is not None:
+            self.timekeeper.observe(self.rows)
         self._moved.set()
         self._moved = trio.Event()
         self._subscribers.notify(entries)

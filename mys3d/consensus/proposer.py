@@ -21,7 +21,8 @@ from mys3d.consensus.raft import Answer, Raft
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.messages import Message
 from mys3d.model.changes import Requester
-from mys3d.model.names import LogIndex, OperationId
+from mys3d.model.cluster_time import Offset
+from mys3d.model.names import Instant, LogIndex, OperationId
 from mys3d.ports import Clock, Entropy
 from mys3d.registry.commands import CancelOperation, Command, Proposal
 from mys3d.registry.keyring import SecretFence
@@ -75,10 +76,11 @@ class Proposer:
         wake: Callable[[], None],
         has_no_majority: Callable[[], bool],
         outcome_of: Callable[[OperationId], Outcome | None],
+        time: Callable[[], tuple[Instant, Offset | None]],
     ) -> None:
         """`has_no_majority`: there can be no leader, so a command that no leader took may be refused at once.
 
-        `outcome_of`: the outcome of an operation in the applied rows.
+        `outcome_of`: the outcome of an operation in the applied rows. `time`: of a new proposal.
         """
         self._raft = raft
         self._clock = clock
@@ -87,6 +89,7 @@ class Proposer:
         self._wake = wake
         self._has_no_majority = has_no_majority
         self._outcome_of = outcome_of
+        self._time = time
         self.excuses: Callable[[float], bool] = lambda overdue_seconds: False  # True: a disk spins up, so wait on
         self._is_closed = False
         self._slots: dict[bytes, _Slot] = {}
@@ -99,7 +102,8 @@ class Proposer:
     ) -> Applied:
         operation = OperationId(self._entropy.token(OPERATION_ID_BYTES))
         expires_at = LogIndex(self._raft.last_applied + limits.operation_lifetime_entries)
-        payload = self._encode(Proposal(FORMAT, operation, expires_at, self._clock.now(), command, requester, fence))
+        time, offset = self._time()
+        payload = self._encode(Proposal(FORMAT, operation, expires_at, time, command, requester, fence, offset))
         if len(payload) > limits.command_bytes_max:
             detail = Message("consensus.command-too-large", most=limits.command_bytes_max, found=len(payload))
             raise Rejected(Reason.TOO_LARGE, detail)
@@ -141,7 +145,8 @@ class Proposer:
         slot.is_given_up = True
         token = OperationId(self._entropy.token(OPERATION_ID_BYTES))
         expires_at = LogIndex(self._raft.last_applied + limits.operation_lifetime_entries)
-        payload = self._encode(Proposal(FORMAT, token, expires_at, self._clock.now(), CancelOperation(operation)))
+        time, offset = self._time()
+        payload = self._encode(Proposal(FORMAT, token, expires_at, time, CancelOperation(operation), offset=offset))
         command = bytes((membership.REGULAR,)) + payload
         cancellation = _Slot(command, token, expires_at, self._clock.monotonic())
         self._slots[cancellation.command] = cancellation

@@ -7,6 +7,7 @@ import os
 import time
 
 from mys3d.model.names import Instant
+from mys3d.node import time_sync
 
 
 class MachineClock:
@@ -16,6 +17,9 @@ class MachineClock:
         return Instant(time.time_ns() // 1_000_000)
 
     monotonic = staticmethod(time.monotonic)  # a method around it would cost more than the clock itself
+
+    async def is_synchronized(self) -> bool:
+        return await time_sync.is_synchronized(self.now())
 
 
 class MachineEntropy:

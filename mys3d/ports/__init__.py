@@ -17,12 +17,13 @@ from mys3d.messages import Message
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.buckets import Bucket
+from mys3d.model.cluster_time import Reading
 from mys3d.model.copies import Copy
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
 from mys3d.model.directories import DirectoryUsage as DirectoryUsage
 from mys3d.model.directories import DiskCopies as DiskCopies
 from mys3d.model.members import PLAIN_JOIN, JoinOptions, Member
-from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId, Partition
+from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
 from mys3d.model.problems import Warnings
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.model.shards import FoundShard, ShardAt
@@ -56,6 +57,8 @@ from mys3d.ports.wire import SnapshotFile as SnapshotFile
 from mys3d.ports.wire import SnapshotOffer as SnapshotOffer
 from mys3d.ports.wire import Wire as Wire
 from mys3d.ports.wire import WireListener as WireListener
+from mys3d.ports.world import Clock as Clock
+from mys3d.ports.world import Entropy as Entropy
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, JoinMember
 from mys3d.registry.outcomes import Applied, Effects, Outcome
@@ -129,6 +132,10 @@ class Registry(ObjectRegistry, Protocol):
         ...
 
     def status(self) -> RaftStatus: ...
+
+    def time(self) -> Reading:
+        """The time by which duties find what has expired, and run schedules. The rules decide again by their own."""
+        ...
 
     def subscribe(
         self, listener: Callable[[Sequence[AppliedEntry]], None], kinds: Iterable[type[Command]] | None = None
@@ -356,22 +363,6 @@ class PeerService(Protocol):
 
     async def on_join(self, command: JoinMember, options: JoinOptions = PLAIN_JOIN) -> JoinAdmission:
         """Admit a node that presented a join token. Raises Rejected (TOKEN_INVALID, MEMBER_EXISTS), Unavailable."""
-        ...
-
-
-class Clock(Protocol):
-    def now(self) -> Instant:
-        """Wall clock in milliseconds since 1970."""
-        ...
-
-    def monotonic(self) -> float:
-        """Seconds that never run backwards."""
-        ...
-
-
-class Entropy(Protocol):
-    def token(self, size: int) -> bytes:
-        """`size` random bytes, unpredictable in the product, seeded in simulation."""
         ...
 
 

@@ -40,6 +40,7 @@ class RaftStatus:
     compared: tuple[Compared, ...] = ()  # the newest checksums of this node's rows, oldest first
     awaits_promotion: bool = False  # it lost its journal: it is listed as a voter, but its vote does not count yet
     is_stalled: bool = False  # its rows cannot be written now, so it takes no proposals
+    refuses_clocks: bool = False  # it leads, and takes no proposals because it cannot believe its own clock
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,3 +117,4 @@ class NodeStatus:
     single_copies: tuple[SingleCopies, ...] = ()  # of the whole cluster, as applied on this node
     coding: CodingStatus = field(default_factory=CodingStatus)
     coded_unfound_count: int = 0  # of `unfound`: they are erasure-coded, and not among `blobs_missing`
+    clock_offset_ms: int = 0  # as `Reading.offset_ms`

@@ -59,7 +59,7 @@ async def test_a_proposal_from_the_future_is_refused_after_the_clock_was_correct
         ({}, False, set()),
         ({B: 0}, True, set()),  # an earlier release
         ({B: DATE + YEAR_MS, C: DATE - YEAR_MS}, True, set()),
-        ({B: DATE + YEAR_MS}, True, set()),  # of two that disagree, the earlier one leads
+        ({B: DATE + YEAR_MS}, True, set()),  # before any time is committed, the earlier of two leads
         ({B: DATE - YEAR_MS}, False, {B}),
         ({B: DATE - 2 * YEAR_MS, C: DATE - YEAR_MS}, False, {C}),
     ],
@@ -70,6 +70,30 @@ async def test_the_time_that_a_majority_has_reached_counts(autojump_clock, heard
         clocks.note(node, now)
     await trio.sleep(3600)
     assert clocks.latest({B, C}) == (clock.now() + limits.clock_error_max_ms if takes else None)
+    assert clocks.better({B, C}) == better
+
+
+@pytest.mark.parametrize(
+    ("own_ms", "other_ms", "takes", "better"),
+    [
+        (0, -YEAR_MS, True, set()),
+        (0, YEAR_MS, True, set()),
+        (0, -60_000, True, set()),
+        (-YEAR_MS, 0, False, {B}),
+        (YEAR_MS, 0, False, {B}),
+        (YEAR_MS, -YEAR_MS, False, set()),
+        (YEAR_MS, YEAR_MS, True, set()),  # a majority agrees
+        (2 * YEAR_MS, 3 * YEAR_MS, True, set()),  # it continues a clock that was committed, but never confirmed
+    ],
+)
+async def test_of_two_that_disagree_the_one_that_continues_the_committed_time_is_believed(
+    autojump_clock, own_ms, other_ms, takes, better
+):
+    clocks = Clocks(FakeClock(DATE + own_ms))
+    clocks.expected = lambda: (DATE, DATE + 2 * YEAR_MS)
+    assert not clocks.is_doubted({B, C})
+    clocks.note(B, DATE + other_ms)
+    assert (clocks.latest({B, C}) is not None, clocks.is_doubted({B, C})) == (takes, not takes)
     assert clocks.better({B, C}) == better
 
 

@@ -27,6 +27,7 @@ from mys3d.registry.commands import LockBucket, PutObject, SetVersioning
 from mys3d.registry.snapshot_rows import SnapshotView
 from tests import coding
 from tests.grid import read_small
+from tests.world import FakeClock
 
 sites = tests.sites.sites
 MakeGrid = Callable[[int], Awaitable[Any]]
@@ -282,7 +283,7 @@ async def test_a_lost_object_that_was_just_uploaded_again_is_not_given_up(
 ) -> None:
     """Both have one date, as after a clock was ahead."""
     grid = await make_grid(1)
-    monkeypatch.setattr("mys3d.registry.apply._advance", lambda *_: 4_000_000_000_123)
+    grid.cluster.believe(FakeClock(4_000_000_000_123, stands=True))
     monkeypatch.setattr("mys3d.registry.members.lowest_level", lambda _: level)
     await lose(grid, "one")
     (lost,) = (await find_lost(grid[0].ports, grid[0].missing)).objects

@@ -182,6 +182,7 @@ async def test_the_next_backup_of_a_schedule_with_a_zone_is_due_by_its_clocks(
 ) -> None:
     await world.set(replace(BUCKET, every_seconds=86_400, at="02:30", time_zone="Europe/Berlin"))
     assert time_of(world.state().next_at) == "2023-11-15 01:30 UTC"
+    world.grid.cluster.believe(world.ports[0].clock)
     for ports in world.ports:
         ports.clock.date += 180 * limits.day_ms
     await trio.sleep(30)

@@ -42,10 +42,10 @@ async def test_unfinished_uploads_are_aborted(store: Store, monkeypatch: pytest.
     await store("PUT", f"/a?partNumber=1&uploadId={begun[0].xml['UploadId']}", b"part")
     assert [each.headers.get("x-amz-abort-date") for each in begun[1:]] == ["Fri, 23 Oct 2015 00:00:00 GMT", None]
     await store.after(1, -1)
-    store.registry.cluster._clock = FakeClock(NOW, stands=True)
+    store.registry.cluster.believe(FakeClock(NOW, stands=True))
     await store.after(1)  # only the duty thinks that it is time
     assert len((await store("GET", "?uploads")).xml["Upload"]) == 3
-    store.registry.cluster._clock = store.clock
+    store.registry.cluster.believe(store.clock)
     await store.after(2)
     assert (await store("GET", "?uploads")).xml["Upload"]["Key"] == "b"
 

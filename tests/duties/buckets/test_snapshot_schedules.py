@@ -81,7 +81,8 @@ async def test_snapshots_follow_the_clocks_of_their_zone(
 ) -> None:
     grid = await make_grid(1)
     ports = grid[0].ports
-    ports.clock.date = grid.cluster._clock.date = int(1000 * datetime.fromisoformat(begin).timestamp())
+    grid.cluster.believe(ports.clock)
+    ports.clock.date = int(1000 * datetime.fromisoformat(begin).timestamp())
     await nursery.start(run_duties, [SnapshotSchedules(ports).duty])
     await ports.registry.propose(SetSnapshotSchedule(grid.bucket, hourly=9, daily=9, time_zone=zone))
     await trio.sleep(2 * 3600 + 601)
