@@ -138,6 +138,7 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         reaches=tuple(node for node in others if ports.peers.reachable(node)),
         awaited_index=missing.awaited_index,
         now=ports.clock.now(),
+        clock_offset_ms=ports.registry.time().offset_ms,
         warnings=ports.warnings.all(),
         copies=replace(ports.copies),
         mirrors=ports.mirrors(),

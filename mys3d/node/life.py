@@ -50,6 +50,7 @@ from mys3d.duties.buckets.restores import restoring
 from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
 from mys3d.duties.buckets.trash import emptying_trash
 from mys3d.duties.carrier import CarriedBodies
+from mys3d.duties.clock import Timekeeping
 from mys3d.duties.duty import Duty, on_commands, run_duties
 from mys3d.duties.erasure.conversion import Conversion
 from mys3d.duties.erasure.planner import ShardPlanning
@@ -225,6 +226,7 @@ class Node:
         self._make_collectors()
         self.membership = Membership(self.ports, self.missing)
         self.replicator = Replicator(self.ports, self.keys.vault)
+        self.timekeeping = Timekeeping(ports)
         self.duties, self.outward_duties = self._background(), self._outward()
         service = Service(ports, self.missing, self.scrub, self.reclaimer.answering(self._tell))
         inbound.attach(service, self.consensus, self.network.address_of)
@@ -346,6 +348,7 @@ class Node:
             *self.acquaintances.duties,
             self.filling.duty,
             self.expiry,
+            self.timekeeping.duty,
             TimeZones(self.ports).duty,
             KeyServerProbe(self.ports).duty,
             coding_library(self.ports),
@@ -394,6 +397,7 @@ class Node:
                 self.listeners.close()
             await self._write_logs()
             await self.carried.finish()
+            await self.timekeeping.finish()
             await self.consensus.hand_over()
             await self.marking.finish()
             await charts.save()

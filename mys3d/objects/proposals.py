@@ -7,9 +7,12 @@ from typing import Final
 import trio
 
 from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable
+from mys3d.model.cluster_time import Reading
+from mys3d.model.names import OperationId
 from mys3d.ports import ObjectPorts
+from mys3d.registry import entries
 from mys3d.registry.codec import RowDamaged
-from mys3d.registry.commands import Command
+from mys3d.registry.commands import CancelOperation, Command
 from mys3d.registry.outcomes import Outcome
 
 WRITE_ERRORS: Final = (S3Error, Rejected, Unavailable, OutcomeUnknown, RowDamaged)
@@ -48,3 +51,12 @@ async def run_all(writes: Sequence[Callable[[], Awaitable[None]]], concurrency: 
             nursery.start_soon(run)
     if failures:
         raise failures[0]
+
+
+async def commit_time(ports: ObjectPorts) -> Reading:
+    """Bring the registry's clock up to date with an entry that does nothing else, and return its time.
+
+    Raises Unavailable, OutcomeUnknown.
+    """
+    await ports.registry.propose(CancelOperation(OperationId(ports.entropy.token(entries.OPERATION_BYTES))))
+    return entries.clock(ports.registry.view()).reading

@@ -71,9 +71,12 @@ class ScheduledBackups:
         for schedule, runs in sorted(states, key=lambda state: state[1].run_id):  # the one that ran longest ago first
             if runs.running is not None:
                 await self._release_if_dead(schedule, runs.run_id, runs.running)
-            elif (task := due_task(schedule, runs, ports.clock.now())) and self._has_turn(schedule, runs, task):
+            elif (task := due_task(schedule, runs, self._now())) and self._has_turn(schedule, runs, task):
                 await self._run(schedule, runs, task)
                 return
+
+    def _now(self) -> int:
+        return self._ports.registry.time().date
 
     def _unchanged_seconds(self, name: str, state: object) -> float:
         """For how long this node has seen a schedule in this state."""
@@ -94,12 +97,12 @@ class ScheduledBackups:
         waited = self._unchanged_seconds(schedule.name, (run_id, run.renewed_at))
         if run.node == self._ports.node or waited >= limits.schedule_lease_seconds:
             report = Report(Result.INTERRUPTED, str(Message("backups.runner-gone", node=run.node_name)))
-            attempt = Attempt(run.node_name, run.started_at, self._ports.clock.now(), report)
+            attempt = Attempt(run.node_name, run.started_at, self._now(), report)
             next_at = next_local_time(schedule, attempt.ended_at)
             await self._propose(FinishRun(schedule.name, run_id, attempt, run.renewed_at, next_at))
 
     async def _run(self, schedule: Schedule, runs: Runs, task: Task) -> None:
-        ports, now = self._ports, self._ports.clock.now()
+        ports, now = self._ports, self._now()
         lease = Lease(trio.current_time() + limits.schedule_unrenewed_seconds)
         run = Run(task, ports.node, own_name(ports), schedule.revision, now, now)
         run_id = await self._propose(StartRun(schedule.name, runs.run_id, run))
@@ -110,7 +113,7 @@ class ScheduledBackups:
         report = replace(report, detail=plain(report.detail, limits.schedule_text_bytes_max))
         say = log.info if report.result is Result.SUCCEEDED else log.warning
         say("backup.ended", schedule=schedule.name, task=task.value, result=report.result.value, why=report.detail)
-        attempt = Attempt(run.node_name, now, ports.clock.now(), report)
+        attempt = Attempt(run.node_name, now, self._now(), report)
         self._unrecorded = FinishRun(
             schedule.name, run_id, attempt, next_at=next_local_time(schedule, attempt.ended_at)
         )
@@ -154,7 +157,7 @@ class ScheduledBackups:
                     if now - renewed < limits.schedule_renewal_seconds:
                         continue
                     progress = plain(lease.progress, limits.schedule_text_bytes_max)
-                    if await self._propose(RenewRun(schedule.name, run_id, ports.clock.now(), progress)) is None:
+                    if await self._propose(RenewRun(schedule.name, run_id, self._now(), progress)) is None:
                         break
                 except (Rejected, Unavailable, OutcomeUnknown) as error:
                     log.debug("backup.not_renewed", schedule=schedule.name, why=str(error))

@@ -142,7 +142,7 @@ def _due(reader: Reader, after: BucketId, now: Instant) -> tuple[list[Due], Buck
 
 
 def _is_due(wanted: InventoryConfiguration, run: Run | None, now: Instant) -> bool:
-    if run is None or not run.ended_at:
+    if run is None or not run.ended_at or run.began_at > now + limits.day_ms:  # the last one: by a wrong clock
         return True
     if run.trouble:
         return now - run.ended_at >= limits.inventory_again_ms

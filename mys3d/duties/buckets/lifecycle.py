@@ -79,7 +79,7 @@ async def run_due(ports: Ports, removable: Removable | None = None) -> None:
         has_more = False
         after: BucketId | None = BucketId(0)
         while after is not None:
-            found, after = await ports.registry.scan(partial(_due, after=after, now=ports.clock.now()))
+            found, after = await ports.registry.scan(partial(_due, after=after, now=_now(ports)))
             for bucket, cursor in found:
                 if await must_wait(ports, Timing.FREES_SPACE):
                     return
@@ -123,6 +123,10 @@ def _count(counted: Preview, judge: Judge, entry: listing.Entry, standing: Stand
     counted.bytes_count += entry.version.length
 
 
+def _now(ports: Ports) -> Instant:
+    return ports.registry.time().trusted
+
+
 def _period_ms(reader: Reader) -> int:
     return queries.settings(reader).day_ms // limits.lifecycle_rounds_per_day
 
@@ -149,7 +153,7 @@ async def _turn(ports: Ports, bucket: BucketId, cursor: Cursor, removable: Remov
         if not ports.registry.status().is_leader:
             return False
         began = trio.current_time()
-        page = await ports.registry.scan(partial(_page, bucket=bucket, cursor=cursor, now=ports.clock.now()))
+        page = await ports.registry.scan(partial(_page, bucket=bucket, cursor=cursor, now=_now(ports)))
         if page is None:
             return False
         await trio.sleep(limits.usage_rest_factor * (trio.current_time() - began))

@@ -55,7 +55,7 @@ class SnapshotSchedules:
 
     async def take_due(self) -> None:
         """Raises Rejected, Unavailable, OutcomeUnknown."""
-        registry, now, step_ms = self._ports.registry, self._ports.clock.now(), HOUR_MS
+        registry, now, step_ms = self._ports.registry, self._now(), HOUR_MS
         if now in self._finished and not self._is_changed:
             return
         self._is_changed, self._has_schedules, self._finished = False, True, range(0)
@@ -72,8 +72,8 @@ class SnapshotSchedules:
 
     async def _take(self, bucket: BucketId, schedule: SnapshotSchedule) -> bool:
         """False: a snapshot is still due."""
-        registry, now = self._ports.registry, self._ports.clock.now()
-        if (pending := pending_of(registry.view(), bucket)) is not None and pending.due_at <= now:
+        registry, now = self._ports.registry, self._now()
+        if (pending := pending_of(registry.view(), bucket)) is not None and pending.due_at <= registry.time().trusted:
             await registry.propose(ApplyPendingSchedule(bucket))
             return False
         offset = offset_ms(now, schedule.time_zone)
@@ -84,7 +84,10 @@ class SnapshotSchedules:
     def _rest_seconds(self) -> float:
         if not (self._is_changed or self._has_schedules):
             return NEVER
-        return min(limits.snapshot_schedule_tick_seconds, (_QUARTER_MS - self._ports.clock.now() % _QUARTER_MS) / 1000)
+        return min(limits.snapshot_schedule_tick_seconds, (_QUARTER_MS - self._now() % _QUARTER_MS) / 1000)
+
+    def _now(self) -> Instant:
+        return self._ports.registry.time().date
 
     def _note_change(self) -> None:
         self._is_changed = True

@@ -40,7 +40,7 @@ def emptying_trash(ports: Ports) -> Duty:
 
 async def expire(ports: Ports) -> None:
     """Remove all objects that are due, then some buckets. Raises Rejected, Unavailable, OutcomeUnknown."""
-    now, start = ports.clock.now(), b""
+    now, start = ports.registry.time().trusted, b""
     while ports.registry.status().is_leader:
         if await must_wait(ports, Timing.FREES_SPACE):
             return

@@ -17,7 +17,8 @@ from mys3d.errors import Rejected
 from mys3d.model.names import BodyId, Instant
 from mys3d.objects.proposals import propose_all
 from mys3d.ports import Ports
-from mys3d.registry import queries
+from mys3d.registry import entries, queries
+from mys3d.registry.bodies import bodies_of_the_future
 from mys3d.registry.commands import AbandonBody, AbortUpload, Command, Reap
 from mys3d.registry.transaction import Reader
 
@@ -40,13 +41,16 @@ async def reap(ports: Ports) -> None:
 async def _step(ports: Ports, dead_max: int, together_max: int) -> bool:
     """Drop some expired bodies and uploads whose bucket was deleted; reap some bodies that have been dead long
     enough. False: there were too few to scan again at once, or the window has closed."""
-    now = ports.clock.now()
+    reading = ports.registry.time()
 
     def look(reader: Reader) -> tuple[list[Command], list[BodyId]]:
-        given_up: list[Command] = [AbandonBody(body, is_expired=True) for body in queries.bodies_expired(reader, now)]
+        expired, later = queries.bodies_expired(reader, reading.wall), Instant(reading.date + limits.clock_gap_ms_max)
+        staged, died = bodies_of_the_future(reader, later) if entries.latest(reader) > later else ([], [])
+        given_up: list[Command] = [AbandonBody(body, is_expired=True) for body in expired]
+        given_up += [AbandonBody(body, is_expired=False) for body in staged]
         given_up += [AbortUpload(*place) for place in queries.uploads_orphaned(reader)]
-        dead = queries.bodies_dead(reader, Instant(now - limits.reap_grace_ms), dead_max)
-        return given_up, [body for body, _ in dead] + queries.leftovers(reader)
+        dead = queries.bodies_dead(reader, Instant(reading.date - limits.reap_grace_ms), dead_max)
+        return given_up, [body for body, _ in dead] + died + queries.leftovers(reader)
 
     given_up, bodies = await ports.registry.scan(look)
     for command in given_up:

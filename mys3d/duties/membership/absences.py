@@ -60,7 +60,8 @@ def _when_away(known: Outlook, watched: Watched) -> UpdateMember | None:
             return UpdateMember(member.id, is_excluded=True)
     if member.intent is Intent.PAUSE and not member.is_excluded:  # the wait begins when the maintenance ends
         return UpdateMember(member.id, away_since=_NOT_AWAY) if member.away_since else None
-    if not member.away_since and watched.seconds >= min(limits.absence_noted_seconds, _steady_seconds(known)):
+    is_noted = 0 < member.away_since <= known.now + limits.clock_gap_ms_max  # a later time came from a wrong clock
+    if not is_noted and watched.seconds >= min(limits.absence_noted_seconds, _steady_seconds(known)):
         return UpdateMember(member.id, away_since=Instant(known.now - int(watched.seconds * 1000)))
     return None
 

@@ -1,0 +1,103 @@
+"""Ends the doubt about the time when there is proof: a synchronised kernel, or a member that ran through the gap.
+
+Invariant: it proposes nothing while this node and the registry both believe the clock, so an idle node stays idle.
+Source: docs/decisions/0127.
+"""
+
+from functools import partial
+from typing import Final
+
+import structlog
+import trio
+
+from mys3d import limits
+from mys3d.duties.duty import Duty
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.model.access import Credential
+from mys3d.model.cluster_time import is_gap
+from mys3d.objects.proposals import commit_time
+from mys3d.ports import Ports
+from mys3d.registry import entries, members, queries
+from mys3d.registry.commands import ChangeKey, ConfirmTime
+
+log = structlog.get_logger("mys3d.duties")
+
+
+def _is_counted(ports: Ports) -> bool:
+    """False while some member believes any time that a majority of the voters has reached."""
+    return members.lowest_level(ports.registry.view()) >= members.COUNTED_TIME
+
+
+class Timekeeping:
+    """The part of one node."""
+
+    def __init__(self, ports: Ports) -> None:
+        self._ports: Final = ports
+        self._rest_seconds = 0.0
+        self._logged_offset_ms = 0
+        self._keys_checked_for = 0  # the latest date for which the access keys were looked at
+        self.duty: Final = Duty(ports, "clock", self.look, lambda: self._rest_seconds, slows_down=True)
+
+    async def look(self) -> None:
+        """Raises Rejected, Unavailable, OutcomeUnknown."""
+        registry = self._ports.registry
+        self._rest_seconds = limits.clock_look_seconds
+        if not _is_counted(self._ports):
+            return
+        if registry.time().offset_ms or entries.clock(registry.view()).offset_ms:
+            try:
+                await self._prove()
+            except (Rejected, Unavailable, OutcomeUnknown) as error:
+                # Another node was faster, or this one may not write. Status reports that, and a wrong clock, by itself.
+                log.debug("clock.not_proven", why=str(error))
+        self._log_change()
+        await self._expire_keys()
+
+    async def finish(self) -> None:
+        """Before a planned stop. An idle cluster commits nothing, and its next start would take that time for a gap."""
+        registry = self._ports.registry
+        with trio.move_on_after(limits.clock_stop_seconds):
+            try:
+                idle_ms = registry.time().counted - entries.clock(registry.view()).reading.counted
+                if _is_counted(self._ports) and idle_ms > limits.clock_uncommitted_ms_max:
+                    await commit_time(self._ports)
+            except (Unavailable, OutcomeUnknown) as error:
+                log.info("clock.not_committed", why=str(error))
+
+    async def _prove(self) -> None:
+        ports, registry = self._ports, self._ports.registry
+        await registry.barrier()
+        reading, committed = registry.time(), entries.clock(registry.view())
+        if reading.offset_ms and await ports.clock.is_synchronized():
+            await registry.propose(ConfirmTime(reading.wall, committed.confirmations_count))
+            return
+        is_alone = len(queries.members(registry.view())) == 1
+        # A node that has just started learns from the answer of one that kept running.
+        if is_gap(reading.offset_ms - committed.offset_ms) and not (is_alone and reading.offset_ms):
+            await commit_time(ports)
+
+    def _log_change(self) -> None:
+        offset_ms = self._ports.registry.time().offset_ms
+        if is_gap(offset_ms - self._logged_offset_ms):
+            self._logged_offset_ms = offset_ms
+            if offset_ms:
+                log.warning("clock.unconfirmed", offset_seconds=offset_ms // 1000)
+            else:
+                log.info("clock.believed")
+
+    async def _expire_keys(self) -> None:
+        """A key that was made and expired while the clock was ahead would be valid until that date comes again."""
+        registry = self._ports.registry
+        latest, after = entries.clock(registry.view()).latest, ""
+        if latest in (0, self._keys_checked_for) or not registry.status().is_leader:
+            return
+        while page := await registry.scan(partial(queries.credentials, after=after, limit=limits.watch_page_rows)):
+            reading, after = registry.time(), page[-1].access_key
+            for key in (each for each in page if _expired_in_future(each, reading.date, latest)):
+                await registry.propose(ChangeKey(key.access_key, expires_at=reading.trusted))
+        self._keys_checked_for = latest
+
+
+def _expired_in_future(key: Credential, now: int, latest: int) -> bool:
+    is_from_future = key.created_at > now + limits.clock_gap_ms_max
+    return is_from_future and key.expires_at is not None and key.created_at <= key.expires_at <= latest

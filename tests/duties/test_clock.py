@@ -1,0 +1,56 @@
+"""The doubt about the time ends with a proof, and an idle node stays idle."""
+
+import trio
+
+from mys3d import limits
+from mys3d.duties.clock import Timekeeping
+from mys3d.duties.duty import run_duties
+from mys3d.model.names import Instant
+from mys3d.registry import entries, queries
+from mys3d.registry.commands import ChangeKey, CreateKey
+from tests.jumping import DAY, HOUR, YEAR, site  # noqa: F401 # a fixture
+from tests.operations.conftest import with_session
+
+# ruff: noqa: F811
+
+
+async def test_it_commits_nothing_by_itself_on_a_single_node_without_a_proof(site, nursery, autojump_clock):
+    await nursery.start(run_duties, [Timekeeping(site.ports).duty])
+    before = site.registry.applied_index
+    for error_ms in (0, YEAR, -YEAR):
+        site.clock.date += error_ms
+        await trio.sleep(600)
+    assert site.registry.applied_index == before
+
+
+async def test_a_node_that_was_restarted_learns_the_running_time_from_the_others(make_grid, nursery, autojump_clock):
+    grid = await make_grid(3)
+    await trio.sleep(HOUR / 1000)
+    grid[1].ports.registry.restart_clock()
+    assert grid[1].ports.registry.time().offset_ms == HOUR
+    await nursery.start(run_duties, [Timekeeping(node.ports).duty for node in grid.nodes])
+    await trio.sleep(3 * limits.clock_look_seconds)
+    assert [node.ports.registry.time().offset_ms for node in grid.nodes] == [0, 0, 0]
+    assert not entries.clock(grid[0].ports.registry.view()).offset_ms
+
+
+async def test_a_planned_stop_of_an_idle_node_leaves_no_gap(site):
+    site.clock.advance(3 * DAY)
+    await Timekeeping(site.ports).finish()
+    site.registry.restart_clock()
+    assert site.registry.time().offset_ms == 0
+
+
+async def test_the_way_back_revives_no_key_or_session_that_expired_while_the_time_was_ahead(site):
+    sealed = queries.credential(site.registry.view(), "ANN").sealed_secret
+    await site.registry.propose(ChangeKey("BOB", expires_at=Instant(site.clock.now() + 30 * DAY)))
+    await site.push_ahead(3 * YEAR)
+    now = site.clock.now()
+    await site.registry.propose(CreateKey("BRIEF", sealed, "a" * 64, expires_at=Instant(now + HOUR)))
+    session = with_session(site.client, issued_at=now, ends_at=now + HOUR)
+    assert (await session("GET", "/")).status == 200
+    await site.run(2 * HOUR)
+    await site.synchronize()
+    brief, bob = (queries.credential(site.registry.view(), name) for name in ("BRIEF", "BOB"))
+    assert brief.expires_at <= site.clock.now() < bob.expires_at
+    assert b"ExpiredToken" in (await session("GET", "/")).body
