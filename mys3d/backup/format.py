@@ -85,6 +85,8 @@ class Manifest(msgspec.Struct, frozen=True):
     has_copies: bool = False  # True: this manifest, its row files and all indexes were written twice
     reread_until: str = ""  # the name of the last older file that this run read again; the next run continues there
     history: History | None = None  # None: the cluster was below level 5
+    counted_at: int = 0  # the cluster's counted time, if that was unconfirmed; 0: the clock was believed
+    every_seconds: int = 0  # of the schedule that made it; 0: it was made by hand
 
 
 class Pack(msgspec.Struct, frozen=True, array_like=True):

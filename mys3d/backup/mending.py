@@ -58,7 +58,7 @@ def can_mend(after: bytes, before: bytes) -> bool:
 def mend(rows: Transaction, index: int, taken_at: int, tell: Callable[[bytes, Version], None]) -> None:
     """`index`, `taken_at`: of the backup. `tell` gets each version that has to go, because its body is incomplete."""
     latest = max((version.modified_at for _, version in versions.all_versions(rows)), default=0)
-    if entries.now(rows) < latest or rows.get(keys.NOW) is None:
+    if entries.latest(rows) < latest or rows.get(keys.NOW) is None:
         rows.put(keys.NOW, encode(entries.NowRow(FORMAT, Instant(max(latest, taken_at)))))
     _clear(rows, keys.BODIES, keys.COMPLETED, keys.COMPLETED_AT, keys.NULLS, keys.REFERENCES, keys.TRASH_QUEUE)
     _clear(rows, *deleted.TABLES)

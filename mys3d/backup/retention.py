@@ -23,6 +23,7 @@ from mys3d.backup.places import Place
 from mys3d.backup.pruning import Pruning, spare_bytes
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
+from mys3d.model.rotation import Dates, on_schedule
 from mys3d.registry.transaction import Reader
 
 
@@ -142,16 +143,19 @@ def _split(
 ) -> tuple[list[Manifest], list[Manifest], tuple[str, ...]]:
     """The first `keep` good backups, those that can be removed, and the names of those that stay for their dates.
 
-    A backup is removed once `keep` good ones stay that are newer both by their order and by their dates.
+    A backup is removed once `keep` good ones stay that are newer both by their order and by their dates. Those that a
+    jump of the clock has caused do not count.
     """
     good, old, later = list[Manifest](), list[Manifest](), list[str]()
-    for manifest in newest_first:
+    dates = [Dates(each.taken_at, each.counted_at) for each in reversed(newest_first)]
+    counts = reversed(on_schedule(dates, 1000 * newest_first[0].every_seconds))
+    for manifest, is_on_schedule in zip(newest_first, counts, strict=True):
         if sum(each.taken_at >= manifest.taken_at for each in good) >= keep:
             old.append(manifest)
             continue
         if len(good) >= keep:
             later.append(manifest.name)
-        if is_good(manifest):
+        if is_on_schedule and is_good(manifest):
             good.append(manifest)
     return good[:keep], old, tuple(later)
 

@@ -30,7 +30,7 @@ from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef, batches
 from mys3d.model.lineage import Lineage
-from mys3d.registry import carried, keys, members, queries
+from mys3d.registry import carried, entries, keys, members, queries, schedules
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.transaction import Transaction
 
@@ -207,6 +207,8 @@ class Backup:
         assert cluster is not None, "a cluster that serves has an id"
         index, term = queries.applied(self._rows)
         name, others = self._going.backup_name(self._place), backups_in(self._place, self._going).readable
+        clock = entries.clock(self._rows)  # as of the hold, just before the rows were frozen
+        running = (each for each in schedules.schedules(self._rows) if schedules.runs(self._rows, each.name).running)
         return Manifest(
             format=form.FORMAT,
             name=name,
@@ -227,6 +229,8 @@ class Backup:
             has_copies=True,
             reread_until=self.repair.reread_until,
             history=series.history_of(self._rows, self._source.lineage(), others, name),
+            counted_at=clock.reading.counted if clock.offset_ms else 0,
+            every_seconds=max((each.every_seconds for each in running), default=0),
         )
 
     def _copy_blobs(self, tell: Progress) -> list[str]:

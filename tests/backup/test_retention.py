@@ -165,3 +165,18 @@ async def test_no_backup_is_removed_for_runs_that_are_dated_before_it(
     assert back_up(3).removed == [made[2]], "the runs with a wrong date replace each other"
     assert back_up(102).removed == [made[0], made[3]] and made[1] in manifests_in(place)
     assert back_up(103).removed == [made[1], made[4]]
+
+
+async def test_a_backup_that_a_jump_of_the_clock_has_caused_replaces_none(origin: Origin) -> None:
+    place, now = Memory(), int(1000 * time.time())
+
+    def back_up(ahead_days: int, counted_days: float | None) -> list[str]:
+        counted_at = 0 if counted_days is None else now + int(counted_days * 86_400_000)
+        made = take(origin, place)[1]
+        made = replace(made, taken_at=now + ahead_days * 86_400_000, counted_at=counted_at, every_seconds=86_400)
+        files.remove_pair(place, form.manifest_file(made.name))
+        files.write_pair(place, form.manifest_file(made.name), form.write_manifest(made))
+        return keep_newest(place, made, 1).removed
+
+    assert back_up(0, None) == back_up(900, 0.1) == back_up(1800, 0.2) == []
+    assert len(back_up(1801, 1.2)) == 3
