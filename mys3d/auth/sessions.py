@@ -65,7 +65,8 @@ def unseal(vault: Vault, access_key: str, token: str, now: Instant) -> Session:
     except (InvalidTag, ValueError) as error:
         raise S3Error("ExpiredToken" if generation_of(token) < vault.generation else "InvalidToken") from error
     session = _decoder.decode(zlib.decompress(packed))
-    if session.ends_at <= now:
+    # A session from the future was issued by a wrong clock, or may have ended while this clock is behind.
+    if not session.issued_at - limits.clock_gap_ms_max <= now < session.ends_at:
         raise S3Error("ExpiredToken")
     return session
 

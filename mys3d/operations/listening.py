@@ -16,7 +16,7 @@ import trio
 from mys3d.auth.sessions import is_valid
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Bucket
-from mys3d.model.changes import Change, Happened, Noted, sequencer_of
+from mys3d.model.changes import Change, Happened, Noted
 from mys3d.model.events import Selection
 from mys3d.objects.listeners import Listener
 from mys3d.operations.call import Call, bucket_now
@@ -126,7 +126,7 @@ def _noted(bucket: Bucket, happened: Happened, is_upgraded: bool) -> Noted:
     version = happened.version
     change = Change(happened.what, happened.at, version.length, version.etag, version.is_null)
     notice = notice_of(bucket, version, "", is_minio=True)
-    sequencer = sequencer_of(happened.at, happened.index, happened.position) if is_upgraded else 0
+    sequencer = happened.sequencer if is_upgraded else 0
     return Noted(
         FORMAT, 0, happened.index, bucket.id, happened.key, version.id, change, notice, sequencer, happened.requester
     )

@@ -16,6 +16,7 @@ from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
+from mys3d.model.cluster_time import is_gap
 from mys3d.model.locks import Lock, LockRules, Mode
 from mys3d.model.names import Instant
 from mys3d.model.objects import Version
@@ -31,6 +32,7 @@ from mys3d.operations.call import (
 )
 from mys3d.operations.objects import object_key
 from mys3d.policy.decide import Resource
+from mys3d.registry import entries
 from mys3d.registry.buckets import unset_hold
 from mys3d.registry.commands import LockBucket, LockVersion
 from mys3d.s3 import dates, version_ids, xml
@@ -295,6 +297,8 @@ async def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
     Raises S3Error InvalidArgument, InvalidRequest, AccessDenied.
     """
     mode, until, hold = request.lock_mode, request.lock_until, request.legal_hold
+    if mode is None and bucket.lock is not None and bucket.lock.mode is not None:
+        _check_time(call, Instant(call.services.ports.clock.now() + limits.clock_late_lock_ms_max))
     if mode is None and until is None and hold is None:
         return None
     if bucket.lock is None:
@@ -326,7 +330,19 @@ def _moment(call: Call, text: str) -> Instant:
         raise S3Error("MalformedXML")
     if found <= call.services.ports.clock.now():
         raise _invalid("RetainUntilDate", text, Message("s3.retention-in-past"))
+    _check_time(call, found)
     return found
+
+
+def _check_time(call: Call, latest: Instant) -> None:
+    """Refuse a retention if the cluster has counted past `latest`. Raises S3Error ServiceUnavailable.
+
+    Either this clock is wrong or an earlier one was. A given date could then be void, and a period would last too long.
+    """
+    ports = call.services.ports
+    committed = entries.clock(ports.registry.view()).reading
+    if committed.counted >= latest and is_gap(committed.counted - ports.clock.now()):
+        raise S3Error("ServiceUnavailable", Message("clock.retention-refused"))
 
 
 def _invalid(name: str, value: str, message: str | Message) -> S3Error:

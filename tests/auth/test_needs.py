@@ -8,6 +8,7 @@ from tests.operations.test_locking import HELD, RETAINED, rules
 from tests.sites import LOCKING
 
 client, bucket, eve = conftest.client, conftest.bucket, test_authoring.eve
+on_time, pytestmark = conftest.on_time, pytest.mark.usefixtures("on_time")
 
 
 @pytest.mark.parametrize(

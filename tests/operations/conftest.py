@@ -169,6 +169,12 @@ async def client(nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch) -> Clie
     return await open_store(nursery)
 
 
+@pytest.fixture
+def on_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The registry of `client` begins at NOW. Otherwise it is years ahead, and refuses a retention."""
+    monkeypatch.setattr("mys3d.consensus.memory._first_instant", NOW)
+
+
 def with_session(client: Client, **changes: Any) -> Client:
     """The same user with temporary credentials of an hour."""
     mark = sessions.mark_of(client.secret)

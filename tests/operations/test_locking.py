@@ -9,6 +9,7 @@ from mys3d.admin import calls
 from mys3d.admin.buckets import contents
 from tests.operations.test_posting import made, request_of
 
+pytestmark = pytest.mark.usefixtures("on_time")
 UNTIL = "2099-01-01T00:00:00.000Z"
 RETENTION = f"<Retention><Mode>{{}}</Mode><RetainUntilDate>{UNTIL}</RetainUntilDate></Retention>"
 HOLD = "<LegalHold><Status>{}</Status></LegalHold>"

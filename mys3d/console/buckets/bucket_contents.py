@@ -64,7 +64,8 @@ async def empty(visit: Visit) -> Response:
     if has_snapshots and (missing := visit.visitor.lacks(DeleteSnapshot, name)):  # before anything is deleted
         raise S3Error("AccessDenied", visit.t("You need the permission {name}.", name=missing))
     if has_snapshots and bucket is not None:
-        snapshots.check_bucket_deletion(visit.visitor.ports.registry.view(), bucket.id, visit.visitor.ports.clock.now())
+        registry = visit.visitor.ports.registry
+        snapshots.check_bucket_deletion(registry.view(), bucket.id, registry.time().trusted)
     values: dict[str, Any] = {"name": name, "prefix": prefix, "typed": typed, "with_bucket": with_bucket}
     if "pause" in given:
         return _show(visit, progress=progress, is_paused=True, **values)

@@ -12,7 +12,6 @@ from mys3d.console.objects.emptying import right_to_list
 from mys3d.duties.buckets.lifecycle import Preview, preview
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.lifecycle import Action, Form, Lifecycle, Rule
-from mys3d.registry import queries
 from mys3d.s3.dates import iso_date
 
 _NAMED_MAX: Final = 5  # rules that a question spells out
@@ -109,7 +108,7 @@ async def _effect_now(visit: Visit, bucket: Bucket, document: Lifecycle) -> str:
     ports = visit.visitor.ports
     if missing := visit.visitor.lacks(right_to_list(bucket), bucket.name):
         return visit.t("This may delete existing objects. Counting them needs the permission {name}.", name=missing)
-    now = max(ports.clock.now(), queries.now(ports.registry.view()))  # rules go by the clock of the registry
+    now = ports.registry.time().date  # the most that the rules can delete once the time is confirmed
     counted = await ports.registry.scan(partial(preview, bucket=bucket, document=document, now=now))
     sentence, later = _due(visit, counted), counted.later_count
     if later:

@@ -18,7 +18,6 @@ from mys3d.console.objects.described import describe
 from mys3d.console.objects.named import Named, in_form
 from mys3d.model.locks import Lock, Mode
 from mys3d.model.names import Instant
-from mys3d.registry import queries
 from mys3d.s3 import dates, xml
 
 _BYPASS: Final = "s3:BypassGovernanceRetention"
@@ -70,8 +69,7 @@ async def lock_in_force(visit: Visit, named: Named) -> Lock | None:
 
 def now(visit: Visit) -> Instant:
     """The time by which the next change of a lock is judged."""
-    ports = visit.visitor.ports
-    return max(ports.clock.now(), queries.now(ports.registry.view()))
+    return visit.visitor.ports.registry.time().trusted
 
 
 def day_of(moment: int) -> str:

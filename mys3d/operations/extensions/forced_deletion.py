@@ -20,12 +20,13 @@ from mys3d.messages import Message
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.replication import ReplicationRule
 from mys3d.objects.bulk_delete import Progress, Result, delete_page, resume
+from mys3d.objects.proposals import commit_time
 from mys3d.operations.buckets import DeleteBucket, check_deleting_snapshots, delete_empty
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, check_not_revoked, writing_to
 from mys3d.operations.objects import object_key
 from mys3d.operations.removing import DeleteObject, delete_object, named
 from mys3d.policy.decide import ANONYMOUS, Resource
-from mys3d.registry import queries, snapshots
+from mys3d.registry import entries, queries, snapshots
 from mys3d.registry.contents import Page, Place, removable
 from mys3d.registry.replication import REPLICATION
 from mys3d.s3.extensions import FORCE_DELETE
@@ -82,10 +83,11 @@ async def delete_bucket(call: Call, request: DeleteBucket) -> Response:
         raise _not_allowed("A bucket with replication rules cannot be deleted by force. Remove the rules first.")
     if bucket.newest_snapshot:
         await check_deleting_snapshots(call, bucket)
+        await commit_time(call.services.ports)  # their locks end by the registry's time, not by this machine's
     view = call.services.ports.registry.view()
     if snapshots.in_use(view, bucket.id):
         raise S3Error("OperationAborted", Message("s3.being-restored"))
-    snapshots.check_bucket_deletion(view, bucket.id, call.services.ports.clock.now())
+    snapshots.check_bucket_deletion(view, bucket.id, entries.clock(view).reading.trusted)
     await _Deletion(call, bucket, "").run([Place(bucket.id, "", queries.applied(view)[0])])
     return await delete_empty(call, bucket)
 
