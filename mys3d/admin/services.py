@@ -26,7 +26,7 @@ from mys3d.admin.declared import apply  # noqa: F401 # their handlers register t
 from mys3d.admin.handlers import handler_of
 from mys3d.admin.integrity import damage, reclaim, xray  # noqa: F401 # their handlers register themselves
 from mys3d.admin.monitoring import alerts, audit, live, status  # noqa: F401 # their handlers register themselves
-from mys3d.admin.topology import cluster, disk_changes, members, survive, tiering  # noqa: F401 # their handlers register themselves
+from mys3d.admin.topology import clock, cluster, disk_changes, members, survive, tiering  # noqa: F401 # their handlers register themselves
 from mys3d.admin.topology.capacity import Configured
 from mys3d.admin.topology.disk_changes import UseData
 from mys3d.admin.topology.lock_rules import refuse_if_locked

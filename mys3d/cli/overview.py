@@ -34,7 +34,7 @@ GROUPS: Final = {
         "replace, remove, recover": "Give up a node that is lost, or most nodes",
     },
     "Checks and backups": {
-        "health, alerts": "Probe a node; send problems to a webhook",
+        "health, alerts, clock": "Probe a node; report problems; confirm the time",
         "doctor, scrub, xray, lost": "Find and repair damage",
         "backup, restore, export": "Back up; turn a backup into a cluster or files",
         "resume": "Let a restored cluster send to the outside again",

@@ -45,6 +45,7 @@ COMMANDS: Final = {
     "config": ("mys3d.cli.configuration", "config", "Validate the configuration."),
     "survive": ("mys3d.cli.cluster.disks", "survive", "Show or set how many simultaneous failures lose no data."),
     "disk": ("mys3d.cli.cluster.disks", "disk", "List, add, replace and remove the disks of a node."),
+    "clock": ("mys3d.cli.cluster.clock", "clock", "Show or confirm the cluster's time."),
     "scrub": ("mys3d.cli.cluster.scrub", "scrub", "Verify all stored data, and repair bit rot."),
     "reclaim": ("mys3d.cli.cluster.reclaim", "reclaim", "Free the space of deleted objects now, on all nodes."),
     "lost": ("mys3d.cli.cluster.damage", "lost", "List the objects without a good copy, or give them up."),

@@ -4,7 +4,6 @@ Invariant: health follows from these records alone: a cluster is healthy when it
 only one node can report has that node's name as its value `node`.
 """
 
-import statistics
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -17,6 +16,7 @@ from mys3d import limits
 from mys3d.config.cluster_settings import SingleMachineWrites
 from mys3d.duties.membership.rebuilds import Rebuild
 from mys3d.health.absent import absent_members
+from mys3d.health.clocks import clock_problems
 from mys3d.health.coding_problems import coding_problems
 from mys3d.health.disks import disk_problems
 from mys3d.health.drives import drive_problems
@@ -105,14 +105,6 @@ LINK_DOWN: Final = Template(
     "cluster_problems.link-down",
     "cluster_problems.link-down-risk",
     "cluster_problems.link-down-remedy",
-)
-CLOCK_SKEW: Final = Template(
-    "clock-skew",
-    Kind.CLOCK_SKEW,
-    _DEGRADED,
-    "cluster_problems.clock-skew",
-    "cluster_problems.clock-skew-risk",
-    "cluster_problems.clock-skew-remedy",
 )
 NOT_FOLLOWING: Final = Template(
     "not-following",
@@ -287,7 +279,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *absent_members(reports, rebuilds, now),
         *islice(_links(reports), limits.links_listed_max),
         *_followers(reports),
-        *_clocks(reports),
+        *clock_problems(reports),
         *_copies(reports, away_count),
         *coding_problems(reports),
         *witness_problems(reports),
@@ -368,16 +360,6 @@ def _links(reports: Reports) -> Iterator[Problem]:
     for (one, one_address), (other, other_address) in sorted(sorted(map(ends.__getitem__, c)) for c in reports.cuts):
         subject = f"{one}, {other}"
         yield LINK_DOWN.problem(subject, one=one, other=other, one_address=one_address, other_address=other_address)
-
-
-def _clocks(reports: Reports) -> Iterator[Problem]:
-    """Of two clocks that differ, the one further from the median is named."""
-    middles = {node: sum(bounds) for node, bounds in reports.offsets.items()}
-    median = statistics.median(middles.values() or [0])
-    for pair in sorted(map(sorted, reports.skewed)):
-        other, node = sorted(pair, key=lambda each: abs(middles[each] - median))
-        name, seconds = reports.named([node]), f"{reports.skew_ms(node, other) / 1000:.1f}"
-        yield CLOCK_SKEW.problem(name, node=name, other=reports.named([other]), seconds=seconds)
 
 
 def _followers(reports: Reports) -> Iterator[Problem]:

@@ -304,6 +304,8 @@ class Reports:
             is_led = len(self.resources.voting - {self.node}) >= self.resources.majority
             is_cut_off = self.leader is not None and frozenset((self.node, self.leader)) in self.cuts
             return Trouble.LEFT_BEHIND if is_led or is_cut_off or self.is_confirmed else Trouble.NO_LEADER
+        if any(node == self.leader and answer.raft.refuses_clocks for node, answer in self.answers.items()):
+            return Trouble.NO_TIME
         if self.leader is not None and self.skew_ms(self.node, self.leader) > limits.clock_skew_max_ms:
             return Trouble.WRONG_CLOCK
         return Trouble.FEW_TAKERS if len(self.resources.writable) < self.resources.writers_needed else None

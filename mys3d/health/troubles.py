@@ -24,6 +24,7 @@ class Trouble:
     STALLED: Final = Message("troubles.stalled")
     LEFT_BEHIND: Final = Message("troubles.left-behind")
     WRONG_CLOCK: Final = Message("troubles.wrong-clock")
+    NO_TIME: Final = Message("troubles.no-time")
     FEW_TAKERS: Final = Message("troubles.few-takers")
 
     # It takes them, and is not as safe as it should be.

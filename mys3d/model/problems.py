@@ -43,6 +43,8 @@ class Kind(enum.StrEnum):
     NODE_BEHIND = "node-behind"
     LINK_DOWN = "link-down"
     CLOCK_SKEW = "clock-skew"
+    CLOCKS_DISAGREE = "clocks-disagree"
+    TIME_UNCONFIRMED = "time-unconfirmed"
     UNDER_REPLICATED = "under-replicated"
     COPIES_UNCHECKED = "copies-unchecked"
     SHARDS_UNREADABLE = "shards-unreadable"

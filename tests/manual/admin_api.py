@@ -78,6 +78,7 @@ In the tables of responses, `[]` stands for each item of a list, and `*` for eac
 # By the module of mys3d/admin/calls.
 _SECTIONS: Final = {
     "cluster": "Cluster and nodes",
+    "clock": "Time",
     "members": "Draining and removing nodes",
     "disks": "Disks and redundancy",
     "integrity": "Verifying data",

@@ -174,7 +174,7 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     whole = needs.to_delete_bucket(bucket) if request.with_bucket else ()
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
     if request.with_bucket:
-        snapshots.check_bucket_deletion(ports.registry.view(), bucket.id, ports.clock.now())
+        snapshots.check_bucket_deletion(ports.registry.view(), bucket.id, ports.registry.time().trusted)
 
     async def delete(page: contents.Page) -> Result:
         await authors.check(ports, caller, needs.to_remove(ports.registry.view, bucket, page))

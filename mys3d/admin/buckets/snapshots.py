@@ -19,6 +19,7 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
+from mys3d.model.cluster_time import Reading
 from mys3d.model.names import OperationId
 from mys3d.model.snapshot_schedules import SnapshotSchedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
@@ -56,7 +57,7 @@ async def create_snapshot(ports: Ports, request: calls.CreateSnapshot, caller: A
         raise Rejected(Reason.NAME_TAKEN, Message("snapshots.exists", bucket=bucket.name, name=request.name, age=age))
     locked = CreateLockedSnapshot(bucket.id, request.name, request.lock_seconds)
     await ports.registry.propose(locked if request.lock_seconds else CreateSnapshot(bucket.id, request.name))
-    return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name), ports.clock.now())
+    return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name), ports.registry.time())
 
 
 @handles(calls.LockSnapshot)
@@ -67,7 +68,7 @@ async def lock_snapshot(ports: Ports, request: calls.LockSnapshot) -> SnapshotIn
     view = ports.registry.view()
     snapshot = snapshot_of(view, bucket, request.name)
     held = mass_changes.held(view, bucket.id, snapshots.of_bucket(view, bucket.id))
-    return _info(bucket, snapshot, ports.clock.now(), is_held=snapshot in held)
+    return _info(bucket, snapshot, ports.registry.time(), is_held=snapshot in held)
 
 
 @handles(calls.ReleaseSnapshots)
@@ -81,7 +82,7 @@ async def release_snapshots(
     bucket = bucket_of(ports.registry.view(), request.bucket)
     if (alarm := mass_changes.alarm_of(ports.registry.view(), bucket.id)) is not None:
         await ports.registry.propose(ReleaseSnapshots(bucket.id, request.alarm or alarm.id))
-    return await ports.registry.scan(partial(_of_bucket, bucket=bucket, now=ports.clock.now()))
+    return await ports.registry.scan(partial(_of_bucket, bucket=bucket, now=ports.registry.time()))
 
 
 async def check_none_protected(ports: Ports, call: str) -> None:
@@ -115,7 +116,7 @@ async def list_snapshots(ports: Ports, request: calls.ListSnapshots, caller: Aut
         return SnapshotPage(listed, buckets[-1].name if len(buckets) == limits.buckets_listed_max else "")
 
     await ports.registry.barrier()
-    now = ports.clock.now()
+    now = ports.registry.time()
     page = await ports.registry.scan(read_page)
     return SnapshotPage([own for own in page.buckets if await _may_list(ports, caller, own.bucket)], page.after)
 
@@ -138,7 +139,7 @@ async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> Snapsh
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT, SNAPSHOT_PROTECTED), Unavailable, OutcomeUnknown."""
     bucket, snapshot = await _chosen(ports, request)
     await ports.registry.propose(DeleteSnapshot(bucket.id, snapshot.name, snapshot.id))
-    return _info(bucket, snapshot, ports.clock.now())
+    return _info(bucket, snapshot, ports.registry.time())
 
 
 async def _chosen(ports: Ports, request: calls.DeleteSnapshot | calls.LockSnapshot) -> tuple[Bucket, Snapshot]:
@@ -179,7 +180,7 @@ async def schedule_snapshots(
             raise
         await authors.check(ports, caller, [needs.to_delete_snapshots(bucket)])
         await ports.registry.propose(protected(replace(command, may_lower=True)))
-    return await ports.registry.scan(partial(_of_bucket, bucket=bucket, now=ports.clock.now()))
+    return await ports.registry.scan(partial(_of_bucket, bucket=bucket, now=ports.registry.time()))
 
 
 def _new_zone(reader: Reader, bucket: Bucket, request: calls.ScheduleSnapshots) -> str | None:
@@ -205,7 +206,7 @@ def snapshot_of(reader: Reader, bucket: Bucket, name: str) -> Snapshot:
     return snapshot
 
 
-def _of_bucket(reader: Reader, bucket: Bucket, now: int) -> BucketSnapshots:
+def _of_bucket(reader: Reader, bucket: Bucket, now: Reading) -> BucketSnapshots:
     counted, own = counters.held(reader, bucket.id) or Held(), snapshots.of_bucket(reader, bucket.id)
     schedule, held = (
         snapshots.SCHEDULE.of(reader, bucket.id) or SnapshotSchedule(),
@@ -228,7 +229,9 @@ def _of_bucket(reader: Reader, bucket: Bucket, now: int) -> BucketSnapshots:
     )
 
 
-def _info(bucket: Bucket, snapshot: Snapshot, now: int, *, is_held: bool = False) -> SnapshotInfo:
+def _info(bucket: Bucket, snapshot: Snapshot, now: Reading, *, is_held: bool = False) -> SnapshotInfo:
     details = (snapshot.objects_count, snapshot.bytes_count, snapshot.schedule, bucket_name_of(bucket, snapshot))
-    locked_until = snapshot.locked_until if snapshot.locked_until > now else 0
+    # A pending lock ends after its running time, whether or not the clock turns out to be right.
+    ahead_ms = now.wall - now.trusted if snapshot.pending_lock_ms else 0
+    locked_until = snapshot.locked_until + ahead_ms if snapshot.locked_until > now.trusted else 0
     return SnapshotInfo(bucket.name, snapshot.name, snapshot.id, snapshot.created_at, *details, locked_until, is_held)

@@ -14,6 +14,7 @@ registers itself with `handlers.handles`.
 # ruff: noqa: F403, I001 # every record is `calls.Name`, and the manual lists them in this order
 from mys3d.admin.calls.table import *
 from mys3d.admin.calls.cluster import *
+from mys3d.admin.calls.clock import *
 from mys3d.admin.calls.members import *
 from mys3d.admin.calls.disks import *
 from mys3d.admin.calls.integrity import *

@@ -295,6 +295,8 @@ def _standstill(reports: Reports) -> Message:
             return Message("status.left-behind")
         case Trouble.WRONG_CLOCK:
             return Message("status.wrong-clock")
+        case Trouble.NO_TIME:
+            return Message("status.no-time")
         case Trouble.STALLED:
             return Message("status.leader-stalled")
         case _ if reports.witnesses and reports.copies_count == 2 and reports.down and not reports.full:

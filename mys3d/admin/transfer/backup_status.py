@@ -95,7 +95,7 @@ RESTORED: Final = Template(
 
 def backup_states(ports: Ports) -> tuple[BackupState, ...]:
     """The schedules by name, then the last backup that was made by hand."""
-    view, now = ports.registry.view(), ports.clock.now()
+    view, now = ports.registry.view(), ports.registry.time().date
     states = [state_of(view, each, now) for each in schedules.schedules(view)]
     manual = schedules.runs(view, MANUAL)
     if manual.last is not None:

@@ -41,7 +41,7 @@ async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSched
         request.name,
         request.destination.rstrip("/") or "/",
         request.every_seconds,
-        first_time(ports.clock.now(), request.every_seconds, request.at, zone),
+        first_time(ports.registry.time().date, request.every_seconds, request.at, zone),
         at=request.at,
         keep=request.keep,
         is_metadata=request.metadata,
@@ -130,7 +130,7 @@ async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule
     if not _has_lost_node(ports, schedule):
         await ports.registry.propose(PauseSchedule(request.name, is_paused=False))
         return _changed(ports, request.name)
-    first_at = first_time(ports.clock.now(), schedule.every_seconds, schedule.at, schedule.time_zone)
+    first_at = first_time(ports.registry.time().date, schedule.every_seconds, schedule.at, schedule.time_zone)
     moved = replace(schedule, first_at=first_at, is_paused=False, is_restored=False)
     return await _test_and_put(ports, vault, moved, "", request.allow_root_disk or schedule.mount == "/")
 
@@ -147,7 +147,7 @@ async def record(ports: Ports, request: calls.RecordManualBackup) -> BackupRecor
     """Raises Unavailable, OutcomeUnknown."""
     if members.below(ports.registry.view(), members.SCHEDULES):
         return BackupRecorded(is_recorded=False)
-    result, now = Result.INCOMPLETE if request.is_incomplete else Result.SUCCEEDED, ports.clock.now()
+    result, now = Result.INCOMPLETE if request.is_incomplete else Result.SUCCEEDED, ports.registry.time().date
     detail = str(Message("backups.incomplete")) if request.is_incomplete else ""
     report = Report(result, detail, request.backup, request.objects_count, request.blobs_bytes, request.new_bytes)
     attempt = Attempt(own_name(ports), max(0, now - 1000 * request.seconds), now, report)
@@ -168,4 +168,4 @@ def _has_lost_node(ports: Ports, schedule: Schedule) -> bool:
 
 
 def _changed(ports: Ports, name: str) -> ScheduleChanged:
-    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), ports.clock.now()))
+    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), ports.registry.time().date))
