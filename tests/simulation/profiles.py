@@ -377,6 +377,17 @@ APPENDING = {
 }
 PROFILES |= APPENDING
 
+# This one takes no turns either.
+WRONG_CLOCKS = "wrong-clocks"
+PROFILES[WRONG_CLOCKS] = Profile(
+    "machines boot with clocks that are wrong by days or years, while snapshots are locked and deleted",
+    faults={"boot with a wrong clock": 3.0, "kill": 15.0, "node outage": 30.0},
+    clusters=("AA", "AAA", "AAA", "AABBC"),
+    claims_seconds=10.0,
+    clients_count=2,
+    has_snapshots=True,
+)
+
 
 def profile_of(seed: int, *, has_disks: bool = False, has_coding: bool = False, has_sleep: bool = False) -> str:
     """The default profile of a seed. `has_disks`: among those of `MACHINES`. `has_coding`: among those of `CODED`.

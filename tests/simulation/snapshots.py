@@ -30,6 +30,7 @@ from mys3d.registry import keys, queries, versions
 from mys3d.registry.commands import CreateSnapshot
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Transaction
+from tests.simulation import wrong_clocks
 from tests.simulation.archive import attempt
 from tests.simulation.node import BUCKET, SimulatedNode
 from tests.simulation.workload import KEYS, ROW, call_of
@@ -59,6 +60,7 @@ class Snapshots:
         self._asked_at: dict[str, float] = {}  # all that were asked for; removed when they are first known to exist
         self._named_before: set[Digest] = set()  # all blobs, before the last snapshots were deleted
         self._locked_until: dict[str, int] = {}  # as acknowledged
+        self._has_wrong_clocks = wrong_clocks.FAULT in (world.profile.faults or ())
         self._sent_count = 0
 
     @contextmanager
@@ -100,12 +102,23 @@ class Snapshots:
         name = f"s{self._sent_count}"
         self._asked_at[name] = trio.current_time()
         request = calls.CreateSnapshot(BUCKET, name, self._dice.choice(LOCKS_SECONDS))
-        self._locked_until[name] = (await create_snapshot(services.ports, request)).locked_until
+        began = trio.current_time()
+        self._note_lock(name, await create_snapshot(services.ports, request), began + request.lock_seconds)
         self._exists(name)
 
     async def _lock(self, name: str, services: Services) -> None:
-        locked = await lock_snapshot(services.ports, calls.LockSnapshot(BUCKET, name, self._dice.choice(LOCKS_SECONDS)))
-        self._locked_until[name] = max(locked.locked_until, self._locked_until.get(name, 0))
+        request, began = calls.LockSnapshot(BUCKET, name, self._dice.choice(LOCKS_SECONDS)), trio.current_time()
+        self._note_lock(name, await lock_snapshot(services.ports, request), began + request.seconds)
+
+    def _note_lock(self, name: str, locked: calls.SnapshotInfo, until_seconds: float) -> None:
+        until = int(1000 * until_seconds) - 1 if self._has_wrong_clocks else locked.locked_until
+        self._locked_until[name] = max(until, self._locked_until.get(name, 0))
+
+    def _now(self, services: Services) -> int:
+        """A date by a wrong clock promises nothing, so locks are then judged by their duration in true time."""
+        return (
+            int(1000 * trio.current_time()) if self._has_wrong_clocks else queries.now(services.ports.registry.view())
+        )
 
     def _exists(self, name: str) -> None:
         if name not in self._kept:
@@ -126,7 +139,7 @@ class Snapshots:
             self._kept.append(name)
             return
         self._deleted.add(name)
-        if (early_ms := self._locked_until.get(name, 0) - queries.now(services.ports.registry.view())) > 0:
+        if (early_ms := self._locked_until.get(name, 0) - self._now(services)) > 0:
             self._world.problems.append(f"snapshot {name} was deleted {early_ms} ms before the end of its lock")
 
     async def _list(self, services: Services) -> list[str]:

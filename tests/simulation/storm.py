@@ -12,6 +12,7 @@ import trio
 
 from mys3d.model.names import NodeId
 from mys3d.model.scrub import ScrubAction
+from tests.simulation import wrong_clocks
 from tests.simulation.aimed import Aimed
 from tests.simulation.broken_chains import BrokenChains
 from tests.simulation.files import Trouble
@@ -92,6 +93,7 @@ class Storm:
             "death": outages.death,
             "death when full": outages.death_when_full,
             "fill": self._fill,
+            wrong_clocks.FAULT: lambda: wrong_clocks.boot_with_wrong_clocks(self._world),
             "broken chain": BrokenChains(self._world).strike,
         }
 

@@ -17,7 +17,7 @@ from tests.simulation.storm import Storm
 
 def test_seeds_take_turns_with_the_profiles() -> None:
     found = [profile_of(seed) for seed in range(240)]
-    assert set(found) == set(PROFILES) - {*MACHINES, *CODED, *TIERED, *SLEEPING, *APPENDING}
+    assert set(found) == set(PROFILES) - {*MACHINES, *CODED, *TIERED, *SLEEPING, *APPENDING, "wrong-clocks"}
     assert min(map(found.count, found)) >= 10
     assert {profile_of(seed, has_disks=True) for seed in range(20)} == set(MACHINES)
     assert {profile_of(seed, has_coding=True) for seed in range(10)} == set(CODED)

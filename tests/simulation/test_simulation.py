@@ -40,6 +40,13 @@ def test_racing_appends_are_linearizable() -> None:
     assert verdict.claims["appends"]
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [1, 2])
+def test_boots_with_wrong_clocks_end_no_lock_early(seed: int) -> None:
+    verdict = simulate(seed, 20.0, profile="wrong-clocks")
+    assert verdict.is_good, f"{verdict}\n  {verdict.problems[:5]}"
+
+
 def test_a_machine_keeps_its_promises_while_its_disks_fail() -> None:
     verdict = simulate(1, 4.0, profile="two-disks")
     assert verdict.is_good, f"{verdict}\n  {verdict.problems[:5]}"
