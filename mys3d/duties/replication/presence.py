@@ -19,7 +19,7 @@ from mys3d import limits
 from mys3d.auth.vault import Vault
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.replication.route import Route, has_customer_key, route_of
-from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.ports import Ports
@@ -55,6 +55,10 @@ class _Wanted:
     size: int
     version_id: str  # empty: it has none that can be believed
     is_current: bool  # nothing later was sent for its key
+    may_be_replaced: bool  # by a later replica of a former history
+
+    def may_have(self, size: int) -> bool:
+        return size == self.size or self.may_be_replaced
 
 
 class Presence:
@@ -112,9 +116,7 @@ class Presence:
             await self.check(route)
         except (Unavailable, OutcomeUnknown, Rejected) as error:
             # A target that is off while nothing waits has lost nothing, and a log entry would wake the disks here.
-            refusal = error.__cause__
-            is_finding = isinstance(error, CopiesMissing) or (isinstance(refusal, Refused) and not refusal.is_transient)
-            if (is_needed or is_finding) and rules.is_enabled(link.target):
+            if (is_needed or _is_replaced(error)) and rules.is_enabled(link.target):
                 await self._stop(bucket, link, printable(str(error)))
             return False
         return True
@@ -170,6 +172,14 @@ class Presence:
         known.copied_count, known.sequence = link.copied_count, link.sequence
 
 
+def _is_replaced(error: Exception) -> bool:
+    """True if something answers at the address that is not the bucket, or that does not know the access key."""
+    refusal = error.__cause__
+    is_refused = isinstance(refusal, Refused) and not refusal.is_transient
+    is_other = message_of(error).is_a("remote.not-s3", "remote.same-bucket")
+    return isinstance(error, CopiesMissing) or is_refused or is_other
+
+
 def _missing(loss: Loss) -> CopiesMissing:
     key = loss.missing[0].key[: limits.replication_reason_bytes_max // 8]  # a shortened sentence is not recognized
     return CopiesMissing(Message("replication.copies-missing", count=len(loss.missing), key=key))
@@ -217,7 +227,9 @@ def _wanted(reader: Reader, route: Route, sample: Sample) -> _Wanted | None:
     has_id = capabilities.obeys_version_ids and not sample.key.endswith("/")  # MinIO keeps one version of such a key
     is_covered = any(replication.neighbours(reader, route.link.id, sample.key, version.id, older=False))
     is_current = not is_covered and not lost_copies.has_replaced(reader, route.link.id, sample.key, version.id)
-    wanted = _Wanted(version.length, copy.remote.version if has_id else "", is_current)
+    history = histories.current(reader)
+    is_inherited = history is not None and version.id <= history.branch.index
+    wanted = _Wanted(version.length, copy.remote.version if has_id else "", is_current, is_inherited)
     return wanted if wanted.version_id or is_current else None
 
 
@@ -258,7 +270,7 @@ async def _is_there(route: Route, key: ObjectKey, wanted: _Wanted) -> bool:
     """Raises Unavailable."""
     if wanted.is_current:
         current = await route.remote.stored(key)
-        if current is not None and not current.is_marker and _may_be_copy(route, current.size, wanted.size):
+        if current is not None and not current.is_marker and wanted.may_have(current.size):
             return True
         # A mys3d may have clients of its own, whose deletions only cover the copy.
         if current is None or (current.is_marker and not route.capabilities.is_mys3d):
@@ -270,11 +282,6 @@ async def _is_there(route: Route, key: ObjectKey, wanted: _Wanted) -> bool:
             raise
         return False
     return stored is not None and not stored.is_marker and stored.size == wanted.size
-
-
-def _may_be_copy(route: Route, found_size: int, size: int) -> bool:
-    """After a restore, the replica of a key may be one of the former history."""
-    return found_size == size or histories.current(route.ports.registry.view()) is not None
 
 
 async def _listed(route: Route) -> list[Sample]:
@@ -294,7 +301,7 @@ async def _listed(route: Route) -> list[Sample]:
             key = ObjectKey(entry.get("Key", ""))
             for version, _ in islice(replication.neighbours(reader, link, key, faults.NUMBER_STOP, older=True), 1):
                 wanted = _wanted(reader, route, Sample(key, version))
-                if wanted is not None and _may_be_copy(route, entry.get("Size", -1), wanted.size):
+                if wanted is not None and wanted.may_have(entry.get("Size", -1)):
                     samples.append(Sample(key, version))
         return samples
 

@@ -9,7 +9,9 @@ from mys3d.admin.transfer import replica_verification
 from mys3d.admin.transfer import replication as admin
 from mys3d.cli.buckets.replication import lines_of
 from mys3d.duties.buckets.lifecycle import run_due
-from mys3d.registry import queries
+from mys3d.errors import Rejected
+from mys3d.ports import HttpAnswer
+from mys3d.registry import members, queries, replica_status
 from mys3d.registry.commands import ChangeSettings
 from tests.sites import LOCKING, Site, refusal
 
@@ -135,10 +137,12 @@ async def test_an_idle_check_is_one_request_and_no_log_entry_even_if_the_target_
     assert (queries.applied(a.ports.registry.view()), a.problems()) == (applied, [])
 
 
-@pytest.mark.parametrize("status", [403, 404])
-async def test_an_idle_link_stops_when_its_bucket_or_its_key_is_gone(sites, autojump_clock, status):
+@pytest.mark.parametrize(
+    "answer", [refusal(403, "No"), refusal(404, "No"), HttpAnswer(404), HttpAnswer(200, {"content-type": "text/html"})]
+)
+async def test_an_idle_link_stops_when_its_key_its_bucket_or_its_store_is_gone(sites, autojump_clock, answer):
     a, b = await filled(sites)
-    b.instead = lambda request: refusal(status, "No")
+    b.instead = lambda request: answer
     await sites.settle(2 * PERIOD)
     assert a.problems() == ["replication-stopped"]
 
@@ -157,3 +161,13 @@ async def test_lifecycle_rules_remove_a_version_only_while_its_target_is_confirm
     assert any(not each.version.is_marker for each in a.entries()) == (fate != "intact")
     problem = {"replaced": ["replicas-missing"], "down": ["replication-stopped"], "paused": ["targets-paused"]}
     assert a.problems() == problem.get(fate, [])
+
+
+async def test_no_loss_is_stored_until_all_members_know_such_documents(sites, autojump_clock, monkeypatch):
+    a, b = await filled(sites)
+    monkeypatch.setattr(replica_status, "LEVEL", members.lowest_level(a.ports.registry.view()) + 1)
+    await replaced(sites, b)
+    await sites.settle(2 * PERIOD)
+    assert replica_status.LOSS.named(a.ports.registry.view(), a.bucket.id) == {}
+    with pytest.raises(Rejected, match=r"upgrade .* first"):
+        await a.retry(accept_missing=True)
