@@ -101,6 +101,7 @@ def test_sequencers_rise_from_minios_through_a_restore_and_a_recovery(tmp_path: 
     def start(node: AskedNode) -> Any:
         node.start(software=TODAY, MYS3D_ACCESS_KEY=KEYS[0], MYS3D_SECRET_KEY=KEYS[1])
         node.wait_until_ready()
+        node.say("resume")
         return node.client(*KEYS)
 
     def write(s3: Any, count: int) -> None:
