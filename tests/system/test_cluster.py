@@ -156,17 +156,9 @@ def test_a_restarted_cluster_has_everything(tools: Any, cluster: Any) -> None:
 def test_a_token_is_used_once(tools: Any, lone_node: Any, tmp_path: Path) -> None:
     token = lone_node.command("token").stdout.strip()
     port = tools.free_port_run(2)
-    process = start(
-        ["join", token, "--data", str(tmp_path / "x"), "--port", str(port)],
-        tmp_path / "x.log",
-        tools.clean_environment(),
-    )
-    try:
+    with start(tmp_path / "x", port, "join", token):
         tools.eventually(lambda: len(lone_node.status()["nodes"]) == 2, START_SECONDS, "the second node is a member")
         again = tools.run_mys3d("join", token, "--data", str(tmp_path / "y"), "--port", str(port + 10))
         assert again.returncode != 0
         assert "token" in again.stderr
         assert "Traceback" not in again.stderr
-    finally:
-        process.kill()
-        process.communicate()
