@@ -24,6 +24,7 @@ from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from tests.blobs.fuse import Fuse, burning_index
 from tests.blobs.goals import calm
+from tests.harness.waiting import until
 
 Open = Callable[..., Directory]
 Write = Callable[..., NewBlob]
@@ -497,7 +498,6 @@ async def test_compaction_waits_for_the_window_and_does_not_rest_in_it(
         nursery.start_soon(blobs.maintain, compaction.Hours(must_wait, lambda: trio.current_time() >= opens_at))
         await trio.sleep_until(opens_at - 1)
         assert directory.volume_numbers()[0] == 1
-        with trio.fail_after(LENGTH):  # at its usual rate, one blob would take so long
-            while directory.volume_numbers()[0] < 3:  # noqa: ASYNC110 # it has no event
-                await trio.sleep(limits.compaction_pause_seconds)
+        # At its usual rate, one blob would take so long.
+        await until(lambda: directory.volume_numbers()[0] >= 3, LENGTH, pause=limits.compaction_pause_seconds)
         nursery.cancel_scope.cancel()

@@ -19,6 +19,7 @@ import pytest
 
 from tests.campaigns.control_groups import Group, control_group
 from tests.harness.disks import LoopDisk, NotHere
+from tests.harness.nodes import Node
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.campaign
@@ -117,16 +118,14 @@ def test_a_node_with_four_disks_does_the_work_of_a_backup_within_512_mb(own_worl
             group = stack.enter_context(control_group("memory" if Path("/sys/fs/cgroup/memory").is_dir() else ""))
             memory = Memory(group)
             for number in range(1, 5):  # not on the RAM disk, whose pages would count as the node's
-                LoopDisk(tmp_path / f"d{number}.image", tmp_path / f"d{number}", 20 << 30)
-                stack.callback(subprocess.run, ["umount", tmp_path / f"d{number}"], check=True)
+                stack.callback(LoopDisk(tmp_path / f"d{number}.image", tmp_path / f"d{number}", 20 << 30).unmount)
         except NotHere as reason:
             pytest.skip(str(reason))
         make_files(tmp_path / "files", Random(1))
-        words = group.enter(sys.executable, "-m", "mys3d", "server", f"{tmp_path}/d{{1...4}}")
-        node = stack.enter_context(subprocess.Popen(words, env=environment_in(tmp_path), cwd=tmp_path))
-        stack.callback(node.terminate)
+        node = stack.enter_context(Node("n1", tmp_path / "d1", 9000, wrapper=group.enter()))
+        node.launch("server", f"{tmp_path}/d{{1...4}}", cwd=tmp_path, **environment_in(tmp_path))
         stack.enter_context(memory.watched())
-        eventually((tmp_path / "d1" / "node.json").exists, 120, "the node serves")
+        eventually((tmp_path / "d1" / "node.json").exists, 120, "the node serves", explain=node.log_tail)
 
         schedule = "mkdir copies; mys3d backup schedule set copies --allow-root-disk --at 03:00"
         run_together(tmp_path, "restic init; restic backup files", schedule)
@@ -140,4 +139,4 @@ def test_a_node_with_four_disks_does_the_work_of_a_backup_within_512_mb(own_worl
         peak = f"{memory.peak_bytes / 2**20:.0f} MiB"
         print(f"{LARGE_BYTES / 1e9:.1f} GB and {SMALL_COUNT} small files, twice: at most {peak} beside the page cache")
         assert json.loads((tmp_path / "status.json").read_text())["health"] == "healthy"
-        assert (node.poll(), memory.kills_count) == (None, 0)
+        assert (node.is_running, memory.kills_count) == (True, 0)

@@ -17,6 +17,7 @@ from mys3d.registry import invariants, queries
 from mys3d.registry.commands import ChangeSettings
 from tests.coding import absent_shards, content, directory_id, put_coded, start_shard_repair
 from tests.duties.erasure.test_planner import at_once  # noqa: F401 # a fixture
+from tests.harness.waiting import until
 
 pytestmark = [pytest.mark.campaign, pytest.mark.usefixtures("at_once")]
 
@@ -66,9 +67,12 @@ async def test_all_is_read_and_repaired_and_one_more_is_an_error(shape, lost, ma
     for node, disk in lost:
         del grid[node].blobs.shards.directories[directory_id(node, disk)]
         grid[node].blobs.shards.add(directory_id(node, disk + 100), machines[node][disk] * limits.TIB)
-    with trio.fail_after(REPAIR_SECONDS):
-        while (plan := queries.coding_plan(ports.registry.view())).moving or absent_shards(grid, *CONTENTS):  # noqa: ASYNC110
-            await trio.sleep(10)
+
+    def is_repaired() -> bool:
+        return not (queries.coding_plan(ports.registry.view()).moving or absent_shards(grid, *CONTENTS))
+
+    await until(is_repaired, REPAIR_SECONDS, pause=10)
+    plan = queries.coding_plan(ports.registry.view())
     domains = FailureDomains(queries.members(ports.registry.view()))
     assert all(domains.survives(slots, 2) for slots in plan.base)
     for blob, data in CONTENTS.items():

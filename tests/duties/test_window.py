@@ -22,6 +22,7 @@ from mys3d.registry import snapshots
 from mys3d.registry.commands import ChangeSettings, CompareRows, CreateSnapshot, DeleteSnapshot
 from tests.duties.gc.test_collector import delete, put
 from tests.duties.window import DAY, HOUR, set_window
+from tests.harness.waiting import until
 from tests.reports import directory, disk, reports
 
 TB = 10**12
@@ -127,8 +128,7 @@ async def test_a_look_that_waited_for_the_window_is_not_followed_by_a_deletion_a
     """A download learns of an epoch with a delay, and needs the time between two looks to touch its blobs."""
     collector = closed.collectors[0]
     await trio.sleep(2 * HOUR - 10)
-    while not collector.walked:  # noqa: ASYNC110 # it has no event
-        await trio.sleep(0.1)
+    await until(lambda: collector.walked, HOUR, pause=0.1)
     assert all(left.due_at > trio.current_time() + 60 for left in collector._left.values()) and collector._left
 
 

@@ -27,6 +27,7 @@ from mys3d.registry.invariants import violations
 from mys3d.runtime.buffers import Buffers
 from tests.engine.test_intake import Known
 from tests.grid import put_object
+from tests.harness.waiting import until
 
 Grid = Any  # of conftest
 MakeGrid = Callable[[int], Awaitable[Grid]]
@@ -397,9 +398,7 @@ async def test_reading_stops_while_too_many_blobs_are_on_their_way_or_the_budget
     budget.outflow.measure(BLOB, 0.0)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(put_object, grid[0].ports, budget, source, frozenset(), finisher(grid))
-        with trio.fail_after(20):
-            while source.read_count < read_blobs * BLOB // PIECE:  # noqa: ASYNC110 # the source has no event
-                await trio.sleep(0.001)
+        await until(lambda: source.read_count >= read_blobs * BLOB // PIECE, 20, pause=0.001)
         await wait_all_tasks_blocked(0.05)
         assert source.read_count == read_blobs * BLOB // PIECE
         gate.set()

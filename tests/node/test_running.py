@@ -161,9 +161,7 @@ async def test_a_node_restarts_when_someone_asks_for_it(config_of: Build, nurser
     before = read_node(config.data)
     status, answer = await trio.to_thread.run_sync(ask_as_minio, config, "/minio/admin/v3/service?action=restart")
     assert (status, answer["results"]) == (200, [{"host": answer["results"][0]["host"]}])
-    with trio.fail_after(30):
-        while read_node(config.data) in (None, before):  # noqa: ASYNC110 - a file says so
-            await trio.sleep(0.01)
+    await until(lambda: read_node(config.data) not in (None, before), 30, pause=0.01)
     assert (await status_when(config, lambda body: bool(body["nodes"])))["nodes"][0]["name"] == "n1"
     await life.stop()
     assert not (config.data / NODE_FILE).exists()

@@ -10,6 +10,7 @@ from mys3d.duties.replication.probing import PROBE_NAME
 from mys3d.errors import Unavailable
 from mys3d.ports import HttpAnswer
 from mys3d.remote.pacing import Pacer, makes_version
+from tests.harness.waiting import until
 from tests.sites import LOCKING
 
 sites = tests.sites.sites
@@ -45,8 +46,7 @@ async def test_versions_of_a_key_reach_a_known_store_a_second_apart_also_from_a_
     times = note_writes(b)
     await a.replicate_to(b, name="b")
     await write_backlog(a)
-    while "a" not in times:  # noqa: ASYNC110 # virtual time
-        await trio.sleep(0.1)
+    await until(lambda: "a" in times, 3600, pause=0.1)
     await trio.sleep(0.1)
     a.change_leader()
     await sites.settle(6)

@@ -12,6 +12,7 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.web.certificate import Certificate, checked_certificate
+from tests.harness.waiting import until
 from tests.web.certificates import write_pair
 
 GET = b"GET /b/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -136,9 +137,7 @@ async def test_the_end_of_the_certificate_in_use_is_known_and_so_is_a_renewal_th
     pair.key.write_text("no key")
     nursery.start_soon(pair.watch)
     with trio.fail_after(30):
-        while not pair.served("s3").trouble:  # noqa: ASYNC110 # it has no event
-            await trio.sleep(0.001)
+        await until(lambda: pair.served("s3").trouble, pause=0.001)
         assert pair.served("s3").expires_at == first.expires_at
         write_pair(pair.chain, pair.key, "second")
-        while pair.served("s3").trouble:  # noqa: ASYNC110 # as above
-            await trio.sleep(0.001)
+        await until(lambda: not pair.served("s3").trouble, pause=0.001)

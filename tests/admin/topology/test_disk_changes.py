@@ -23,6 +23,7 @@ from mys3d.ports import Mirror, Mirrors
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from tests.blobs.machine import Machine, take_offline
+from tests.harness.waiting import until
 from tests.messages.sentences import sentences
 from tests.reports import directory, disk, machine, reports
 
@@ -90,9 +91,11 @@ class Operator:
     async def do(self, request, **more):
         """Begin it, and wait for the copies. Mirrors are not made here."""
         plan = await self(msgspec.structs.replace(request, dry_run=False), **more)
-        with trio.fail_after(20):
-            while {*sentences((await self(calls.ListDisks())).progress.waits_for)} - {"n1 mirrors its metadata"}:  # noqa: ASYNC110
-                await trio.sleep(0.002)
+
+        async def has_copied():
+            return {*sentences((await self(calls.ListDisks())).progress.waits_for)} <= {"n1 mirrors its metadata"}
+
+        await until(has_copied, 20, pause=0.002)
         return plan
 
     def copies(self):

@@ -12,6 +12,7 @@ import trio.testing
 from mys3d.cli.dev.plan import DevPlan, plan_nodes
 from mys3d.cli.dev.process import DevProcess, Wish, end_leftovers, ending, is_member, is_node_of, only_supervisor
 from mys3d.cli.failure import Exit, Failure
+from tests.harness.waiting import until
 
 
 def test_an_exit_code_is_described_in_words() -> None:
@@ -65,8 +66,7 @@ async def test_a_node_that_was_killed_twice_starts_again(plan: DevPlan, nursery:
     nursery.start_soon(process.live, None)
     with trio.fail_after(20):
         for is_last in (False, True):
-            while process.pid is None:  # noqa: ASYNC110 (it has no event for a start)
-                await trio.sleep(0.01)
+            await until(lambda: process.pid is not None, 20, pause=0.01)
             process.kill()
             assert process.process is not None
             await process.process.wait()

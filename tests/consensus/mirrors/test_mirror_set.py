@@ -34,9 +34,7 @@ async def test_losses_of_an_idle_node_are_recorded_in_the_background(one, nurser
     Refusing(one.mirror(one.a).store, "Corruption", "get")
     one.store.reader().get(b"last")
     shutil.rmtree(one.b.journal)
-    with trio.fail_after(30):
-        while one.listed != (one.c,) or one.set._mirrors.unclosed:  # noqa: ASYNC110 # it polls, too
-            await trio.sleep(0.005)
+    await until(lambda: one.listed == (one.c,) and not one.set._mirrors.unclosed, seconds=30)
 
 
 async def test_one_journal_is_put_aside_and_a_new_one_is_loaded(two):

@@ -21,6 +21,7 @@ from mys3d.registry import members, queries, snapshots
 from mys3d.registry.commands import BumpGcEpoch, CreateSnapshot, DeleteObject, DeleteSnapshot, SetTrash
 from tests.coding import add_disks, content, put_coded, rotating, set_plan
 from tests.grid import DeafListener, Grid, Pieces, put_object
+from tests.harness.waiting import until
 from tests.messages.sentences import sentences
 
 
@@ -45,8 +46,7 @@ class Cluster:
         return await self.result()
 
     async def result(self) -> ReclaimProgress:
-        while self.reclaimers[1].progress().phase is not ReclaimPhase.DONE:  # noqa: ASYNC110 # as the command does
-            await trio.sleep(1)
+        await until(lambda: self.reclaimers[1].progress().phase is ReclaimPhase.DONE, 86_400, pause=1)
         return self.reclaimers[1].progress()
 
     def counts(self) -> list[int]:

@@ -23,6 +23,7 @@ from mys3d.registry.commands import (
 )
 from mys3d.registry.levels import LEVEL
 from tests.duties.town import BLOBS_COUNT, DEAD_AFTER_SECONDS, SETTLE_SECONDS, MakeTown, Town
+from tests.harness.waiting import until
 
 
 async def test_a_node_that_joins_while_another_is_dead_gets_its_homes_and_the_dead_one_can_be_removed(
@@ -76,8 +77,7 @@ async def _disturbed(town: Town, change: str, step: str, fault: str, number: int
         town.lose(going)
         await trio.sleep(2 * DEAD_AFTER_SECONDS)
         await town.join()
-        while not town.is_active(going + 1):  # noqa: ASYNC110 # rows have no event
-            await trio.sleep(0.1)
+        await until(lambda: town.is_active(going + 1), 3600, pause=0.1)
     if change in ("rebuild", "return"):
         await town.door().propose(ChangeSettings(rebuild_after_ms=int(2 * DEAD_AFTER_SECONDS * 1000)))
     if change == "return":

@@ -17,6 +17,7 @@ from mys3d.model.names import LogIndex, NodeId
 from mys3d.ports import Compared
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import ChangeSettings, CompareRows, CondemnRows, UpdateMember
+from tests.harness.waiting import until
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 A, B, C = NodeId("a"), NodeId("b"), NodeId("c")
@@ -184,9 +185,7 @@ async def test_a_difference_that_no_majority_settles_is_reported_long_enough_for
     def differs() -> bool:
         return bool(differing_nodes({node.ports.node: node.ports.registry.status().compared for node in grid.nodes}))
 
-    with trio.fail_after(600):
-        while not differs():  # noqa: ASYNC110 # virtual time
-            await trio.sleep(1)
+    await until(differs, 600, pause=1)
     for _ in range(limits.compared_kept_max - 1):
         await trio.sleep(limits.compare_tick_seconds)
         assert differs()
