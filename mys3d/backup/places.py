@@ -329,7 +329,7 @@ class Bucket:
             try:
                 return await self._download(key)
             except Unavailable as error:
-                if isinstance(error, Refused) and error.status < 500:
+                if isinstance(error, Refused) and (error.status < 500 or error.is_throttled):
                     raise
             marker = self._prefix + HEAD  # reading it raises when it is the store that fails
             await (self._list(marker) if key == marker else self._download(marker))

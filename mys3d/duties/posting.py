@@ -7,7 +7,6 @@ Source: RFC 9110, 15.4 (redirects) and 10.2.3 (Retry-After); RFC 6454 (origin).
 
 import re
 from collections.abc import Mapping, Sequence
-from email.utils import mktime_tz, parsedate_tz
 from typing import Final
 from urllib.parse import urljoin, urlsplit
 
@@ -17,8 +16,8 @@ from mys3d.messages import Message
 from mys3d.model import events
 from mys3d.model.targets import Target
 from mys3d.ports import HttpRequest, Ports
+from mys3d.runtime.backoff import retry_seconds
 
-_SECONDS: Final = re.compile(r"[0-9]{1,9}(\.[0-9]{1,9})?")
 _URL: Final = re.compile(r"[!-~]+")
 _PORTS: Final = {"http": 80, "https": 443}
 _REDIRECTS: Final = (307, 308)  # the others turn a POST into a GET
@@ -68,7 +67,8 @@ async def post_to(
         url = _within_origin(url, answer.headers.get("location", "")) if answer.status in _REDIRECTS else ""
         if not url:
             break
-    raise Refused(answer.status, retry_seconds(answer.headers.get("retry-after", ""), ports.clock.now()))
+    header = answer.headers.get("retry-after", "")
+    raise Refused(answer.status, retry_seconds(header, ports.clock.now(), limits.alert_retry_after_seconds_max))
 
 
 def _within_origin(url: str, location: str) -> str:
@@ -81,15 +81,3 @@ def _within_origin(url: str, location: str) -> str:
     except ValueError:
         return ""
     return new._replace(netloc=old.netloc, fragment="").geturl() if len(origins) == 1 else ""
-
-
-def retry_seconds(header: str, now: int) -> float:
-    """The pause that a Retry-After asks for, within the limit. 0: none that can be read."""
-    try:
-        if _SECONDS.fullmatch(header):
-            seconds = float(header)
-        else:
-            seconds = 0.0 if (date := parsedate_tz(header)) is None else mktime_tz(date) - now / 1000
-    except (ValueError, OverflowError):
-        return 0.0
-    return min(max(seconds, 0.0), limits.alert_retry_after_seconds_max)

@@ -185,6 +185,7 @@ remote_attempts_max: Final = 7  # Attempts of one request of a command to anothe
 # The backoff before the second attempt of a request to another store. It doubles each time.
 remote_backoff_seconds: Final = 1.0
 remote_backoff_seconds_max: Final = 20.0  # The longest backoff for another store, as in botocore's standard mode.
+remote_retry_after_seconds_max: Final = 60.0  # The longest pause that another store may ask for.
 # The timeout for resolving the name of a server behind a proxy, which this machine may not know.
 outbound_resolve_seconds: Final = 2.0
 outbound_idle_max: Final = 64  # Idle connections to outside servers that a node keeps for later requests.

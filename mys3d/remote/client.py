@@ -25,7 +25,7 @@ from mys3d.ports import Clock, Entropy, Http, HttpAnswer, HttpRequest, Streamed
 from mys3d.remote.address import Address, Credentials, corrected
 from mys3d.remote.errors import ChecksumMismatch, Refused
 from mys3d.remote.pacing import Pacer, is_known_to_need_pauses, makes_version
-from mys3d.runtime.backoff import backoff_delay
+from mys3d.runtime.backoff import backoff_delay, retry_seconds
 from mys3d.runtime.threads import in_turn
 from mys3d.s3.signer import Signer, query_of
 from mys3d.s3.uri import encode
@@ -182,7 +182,7 @@ class S3Client:
                     raise
                 if attempt == 0 and self._on_retry is not None:
                     self._on_retry(error)
-            await back_off(self._entropy, attempt)
+                await back_off(self._entropy, attempt, error, self._clock.now())
         return await self._in_its_region(request)
 
     async def _in_its_region(self, request: HttpRequest) -> HttpAnswer:
@@ -210,10 +210,12 @@ class S3Client:
         return answer
 
 
-async def back_off(entropy: Entropy, attempt: int) -> None:
-    """Wait after a failed attempt, counted from 0: exponential backoff with jitter."""
+async def back_off(entropy: Entropy, attempt: int, error: Unavailable, now: int) -> None:
+    """Wait after a failed attempt, counted from 0: exponential backoff with jitter, or as long as the store asks."""
+    header = error.answer.headers.get("retry-after", "") if isinstance(error, Refused) and error.is_throttled else ""
+    asked = retry_seconds(header, now, limits.remote_retry_after_seconds_max)
     longest = backoff_delay(attempt, limits.remote_backoff_seconds, limits.remote_backoff_seconds_max)
-    await trio.sleep(longest * (1 + entropy.token(1)[0] / 255) / 2)
+    await trio.sleep(max(asked, longest * (1 + entropy.token(1)[0] / 255) / 2))
 
 
 def etag_of(answer: HttpAnswer) -> str:

@@ -15,6 +15,8 @@ _REFUSALS: Final = {
     (True, False): "remote.status-code",
     (True, True): "remote.status-code-text",
 }
+_THROTTLED: Final = ("SlowDown", "Throttling", "ThrottlingException", "RequestLimitExceeded", "TooManyRequests")
+_UNREADABLE: Final = "SlowDownRead"  # MinIO's 503 for an object with a wrong checksum, which has a Retry-After too
 REFUSED: Final = tuple(_REFUSALS.values())  # the ids of a `Refused`, for `Message.find`
 
 
@@ -41,6 +43,12 @@ class Refused(Unavailable):
         text = self.message.rstrip(": ")
         record = Message(_REFUSALS[bool(code), bool(text)], status=status, code=code, text=text)
         super().__init__(record.received_as(printable(str(record))))
+
+    @property
+    def is_throttled(self) -> bool:
+        """True when the store asks for fewer requests, which says nothing about the object."""
+        asks_to_wait = self.is_transient and "retry-after" in self.answer.headers and self.code != _UNREADABLE
+        return self.status == 429 or self.code in _THROTTLED or asks_to_wait
 
 
 class ChecksumMismatch(Unavailable):

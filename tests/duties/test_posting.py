@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.duties.posting import Refused, post_to, retry_seconds
+from mys3d.duties.posting import Refused, post_to
 from mys3d.ports import HttpAnswer, HttpRequest
+from mys3d.runtime.backoff import retry_seconds
 from tests.operations.conftest import open_store
 
 NOW = 1_700_000_000_000
@@ -73,4 +74,4 @@ async def test_a_loop_of_redirects_ends(ports: Any) -> None:
     ],
 )
 def test_retry_after_is_seconds_or_a_date_within_an_hour(header: str, seconds: float) -> None:
-    assert retry_seconds(header, NOW) == seconds
+    assert retry_seconds(header, NOW, 3600) == seconds

@@ -75,6 +75,16 @@ async def test_transient_failures_are_retried_with_backoff_and_others_are_not(st
     assert len(store.received) == 6
 
 
+@pytest.mark.parametrize(
+    ("code", "header", "seconds"), [("SlowDown", "30", 30), ("Busy", "9999", 60), ("SlowDownRead", "60", 1)]
+)
+async def test_a_store_that_throttles_gets_the_pause_that_it_asks_for(store, autojump_clock, code, header, seconds):
+    answers = iter([HttpAnswer(503, {"retry-after": header}, error(503, code).body)])
+    store.instead, began = lambda request: next(answers, None), trio.current_time()
+    await client_of(store, attempts=2).send("PUT", "k", body=b"x")
+    assert trio.current_time() - began == pytest.approx(seconds, abs=1)
+
+
 async def test_the_region_that_the_store_names_is_used_if_that_is_allowed(store):
     wrong = error(400, "AuthorizationHeaderMalformed", "<Region>us-east-1</Region>")
     store.instead = lambda request: wrong if "/mars/" in request.headers["authorization"] else None

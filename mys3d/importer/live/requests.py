@@ -95,7 +95,7 @@ class Requests:
         """Return the successful answer, after retries.
 
         Raises Refused if the store refuses this request, Unreadable if it keeps failing while the store answers others,
-        and Unavailable (never Refused) if the store as a whole fails or does not accept the keys.
+        and Unavailable (never Refused) if the store as a whole fails, throttles or does not accept the keys.
         """
         for attempt in range(limits.remote_attempts_max):
             try:
@@ -103,16 +103,18 @@ class Requests:
             except Unavailable as error:
                 if _is_final(error):
                     raise
-                is_throttled = isinstance(error, Refused) and (error.code == "SlowDown" or error.status == 429)
+                is_throttled = isinstance(error, Refused) and error.is_throttled
                 if authentication_failure(error) or not (is_throttled or attempt + 1 < limits.source_attempts_max):
                     break
-            await back_off(self._ports.entropy, attempt)
+                await back_off(self._ports.entropy, attempt, error, self._ports.clock.now())
         await self._probe()
         try:
             return await self.send_once(method, key, query, headers, bytes_max)  # it may have recovered just now
         except Unavailable as error:
             if _is_final(error):
                 raise
+            if isinstance(error, Refused) and error.is_throttled:
+                raise Unavailable(Message("import_source.unreachable", why=reason(error))) from error
             await self._probe()
             raise Unreadable(Message("import_source.request-fails", why=reason(error))) from error
 
