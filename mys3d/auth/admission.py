@@ -18,12 +18,14 @@ from mys3d.messages import Message
 from mys3d.model.digest import digest_of
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState, SingleCopies
 from mys3d.model.names import Instant, NodeId
+from mys3d.model.timeline import parting
 from mys3d.ports import JoinAdmission, Ports, last_shards
 from mys3d.ports.asking import ask_all, is_within_reach
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateToken, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL, obstacle
 from mys3d.registry.members import UNIQUE_NAMES, lowest_level, obstacle_to_witness
+from mys3d.registry.timeline import timeline
 from mys3d.registry.transaction import Reader
 
 TOKEN_SECRET_BYTES = 16
@@ -62,6 +64,7 @@ async def admit(ports: Ports, command: JoinMember, options: JoinOptions = PLAIN_
         await ports.registry.barrier()  # it may have been made through another node a moment ago
     predecessor = _replaced_by_token(ports.registry.view(), command.secret_digest)
     _refuse_other_purpose(ports, predecessor, options)
+    _refuse_later_writes(ports.registry.view(), options)
     if predecessor is None:
         predecessor = _returning(ports.registry.view(), options)
     else:
@@ -182,6 +185,13 @@ def _refuse_other_purpose(ports: Ports, predecessor: Member | None, options: Joi
     if former is None or former == predecessor or former.state is MemberState.LEAVING or former.is_former:
         return
     raise Rejected(Reason.MEMBER_EXISTS, Message("members.still-member", node=former.name))
+
+
+def _refuse_later_writes(view: Reader, options: JoinOptions) -> None:
+    """Raise Rejected if a former member has writes that this cluster has never seen. The token stays good."""
+    shared = parting(timeline(view).recoveries, options.recoveries)
+    if shared is not None and options.last_write is not None and options.last_write > shared:
+        raise Rejected(Reason.STILL_NEEDED, Message("members.later-writes"))
 
 
 def _returning(view: Reader, options: JoinOptions) -> Member | None:

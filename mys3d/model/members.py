@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from mys3d.model.names import Epoch, Instant, LogIndex, NodeId, Partition
+from mys3d.model.timeline import Recovery
 
 
 class MemberState(enum.StrEnum):
@@ -113,6 +114,8 @@ class JoinOptions(msgspec.Struct, frozen=True):
     is_witness: bool = False  # the successor of a witness is one in any case
     single_machine_writes: bool = False  # of a witness: switch this setting on
     directories: tuple[str, ...] = ()  # the ids of the blob directories that it brings along
+    last_write: tuple[int, int] | None = None  # term and index in its former log; None: it has none, or may lose it
+    recoveries: tuple[Recovery, ...] = ()  # of that log
 
 
 PLAIN_JOIN: Final = JoinOptions()

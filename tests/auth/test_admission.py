@@ -14,9 +14,11 @@ from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Addresses, JoinOptions, MemberState
 from mys3d.model.names import NodeId
+from mys3d.model.timeline import Recovery, Timeline
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
+from mys3d.registry.timeline import TimelineRow
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 NEW = NodeId("e" * 32)
@@ -37,6 +39,20 @@ async def test_a_token_admits_one_node_as_a_joining_member(make_grid: MakeGrid) 
     member = queries.member(grid[0].ports.registry.view(), NEW)
     assert member is not None
     assert member.state is MemberState.JOINING
+
+
+async def test_a_former_member_with_writes_after_a_recovery_is_refused(make_grid: MakeGrid) -> None:
+    ports = (await make_grid(1))[0].ports
+    recovery = Recovery(2, 10, "survivor")
+    ports.registry.rows.commit([(keys.TIMELINE, codec.encode(TimelineRow(1, Timeline((), (recovery,)))))])
+    secret, _ = await create_token(ports)
+    for position in ((2, 11), (3, 9)):
+        with pytest.raises(Rejected, match="rejoin would discard"):
+            await admit(ports, join(secret), JoinOptions(last_write=position))
+    await admit(ports, join(secret), JoinOptions(last_write=(2, 10)))
+    secret, _ = await create_token(ports)
+    removed_since = msgspec.structs.replace(join(secret), node=NodeId("d" * 32), name="n8")
+    await admit(ports, removed_since, JoinOptions(last_write=(5, 99), recoveries=(recovery,)))
 
 
 async def test_a_token_is_used_once(make_grid: MakeGrid) -> None:

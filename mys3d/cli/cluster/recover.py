@@ -43,6 +43,10 @@ _ON_A_COPY: Final = (
     "read this copy with `mys3d export`, and leave its cluster running; only if that cluster is lost for good, stop "
     "its remaining nodes first; to make a separate cluster of this copy: --force"
 )
+_KEEP_STOPPED: Final = (
+    "until they have rejoined, keep the former members from starting, also at boot: a majority of them would form the "
+    "old cluster again"
+)
 _AFTER_A_COPY: Final = (
     "a member that rejoins this copy loses everything written since the copy was made; only if the cluster of the "
     "original is lost for good"
@@ -62,8 +66,8 @@ def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, ye
     """Make a new cluster from one node, when most of the others are lost permanently.
 
     While a majority of the nodes can still come back, start them instead: nothing is lost then. What was written while
-    this node was away is gone. The others are refused if they return; `mys3d join - --rejoin` brings them back with
-    their blobs.
+    this node was away is gone. `mys3d join - --rejoin` brings the others back with their blobs. Until then keep them
+    from starting, also at boot: a majority of them would form the old cluster again, and accept writes of its own.
     """
     directory = data_directory(data)
     if refounding.has_rows(newest := survey_of_disk(directory, machine_state()).best):
@@ -100,6 +104,8 @@ def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, ye
         if held is None:  # a recovery that was interrupted may have been that of a copy
             when = "if the former cluster is lost for good, and before you give up any object"
         echo(with_data(f"{when}, {HOW_TO_REJOIN}"), err=True)
+        if held is None or (len(held.others) > 1 and not is_copy):
+            echo(_KEEP_STOPPED, err=True)
 
 
 def _refuse(directory: Path) -> None:

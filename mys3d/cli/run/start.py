@@ -122,6 +122,7 @@ def run_temporary(config: NodeConfig, *, until_stdin_closes: bool, words: Sequen
 @click.option("--token-file", metavar="FILE", help="Read the token from this file [MYS3D_TOKEN_FILE].")
 @click.option("--replace", "replaces", metavar="NODE", default="", help="Take the place of this dead node.")
 @click.option("--rejoin", is_flag=True, help="Join with the directory of a former member, keeping only its blobs.")
+@click.option("--discard-writes", is_flag=True, help="With --rejoin: also if it has writes that a recovery has missed.")
 @click.option("--witness", is_flag=True, help="Only vote, and store no objects: the third member beside two machines.")
 @click.option(
     "--single-machine-writes/--no-single-machine-writes",
@@ -136,6 +137,7 @@ def join(
     token_file: str | None,
     replaces: str,
     rejoin: bool,
+    discard_writes: bool,
     witness: bool,
     single_machine_writes: bool | None,
     until_stdin_closes: bool,
@@ -149,13 +151,16 @@ def join(
     With --replace the node gets the name and the zone of NODE, which is removed. This needs a token of
     `mys3d token --replace NODE`.
 
-    --rejoin is for a node that was removed, or left behind by `mys3d recover`: it brings its blobs back.
+    --rejoin is for a node that was removed, or left behind by `mys3d recover`: it brings its blobs back. It is
+    refused if the node has writes that the recovered cluster lacks.
 
     With --witness, two machines keep serving reads when either is down. It holds all metadata and the keys.
     """
     if single_machine_writes is not None and not witness:
         message = "--single-machine-writes is an option of --witness"
         raise Failure(message, "on a running cluster: mys3d settings single_machine_writes=on", Exit.USAGE)
+    if discard_writes and not rejoin:
+        raise Failure("--discard-writes is an option of --rejoin", code=Exit.USAGE)
     refuse_profile(flags["data"])
     token, token_file = source_of(token, token_file)
     join_here(
@@ -165,6 +170,7 @@ def join(
         until_stdin_closes=until_stdin_closes,
         replaces=replaces,
         is_rejoin=rejoin,
+        discards_writes=discard_writes,
         is_witness=witness,
         single_machine_writes=single_machine_writes,
     )
@@ -179,6 +185,7 @@ def join_here(
     words: Sequence[str] = (),
     replaces: str = "",
     is_rejoin: bool = False,
+    discards_writes: bool = False,
     is_witness: bool = False,
     single_machine_writes: bool | None = None,
 ) -> None:
@@ -198,9 +205,8 @@ def join_here(
     line = token if token_file is None else read_token(token_file)
     assert line is not None, "a token or its file was given"
     writes_alone = is_witness and offer_single_machine_writes(single_machine_writes)
-    _serve(
-        config, partial(_join, config, line, replaces, is_rejoin, is_witness, writes_alone), until_stdin_closes, words
-    )
+    joining = partial(_join, config, line, replaces, is_rejoin, is_witness, writes_alone, discards_writes)
+    _serve(config, joining, until_stdin_closes, words)
 
 
 def _config_of(flags: dict[str, Any], until_stdin_closes: bool) -> NodeConfig:
@@ -357,14 +363,26 @@ def _serve(
 
 
 async def _join(
-    config: NodeConfig, token: str, replaces: str, is_rejoin: bool, is_witness: bool = False, writes_alone: bool = False
+    config: NodeConfig,
+    token: str,
+    replaces: str,
+    is_rejoin: bool,
+    is_witness: bool = False,
+    writes_alone: bool = False,
+    discards_writes: bool = False,
 ) -> NodeConfig:
     """Join; if that fails, say what to do."""
     from mys3d.node.offline.joining import join_cluster
 
     try:
         return await join_cluster(
-            config, token, replaces, is_rejoin=is_rejoin, is_witness=is_witness, single_machine_writes=writes_alone
+            config,
+            token,
+            replaces,
+            is_rejoin=is_rejoin,
+            discards_writes=discards_writes,
+            is_witness=is_witness,
+            single_machine_writes=writes_alone,
         )
     except Rejected as error:
         raise _refusal_of(error, config, replaces, is_rejoin) from error

@@ -7,6 +7,7 @@ A machine that holds blobs joins only the cluster that they belong to.
 from dataclasses import replace
 from functools import partial
 
+import msgspec
 import structlog
 import trio
 
@@ -19,6 +20,7 @@ from mys3d.model.members import JoinOptions
 from mys3d.node.identity import founding, rejoining
 from mys3d.node.mirrors.metadata import newest_mirror
 from mys3d.node.offline import recovering
+from mys3d.node.offline.last_write import last_write
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -33,6 +35,7 @@ async def join_cluster(
     replaces: str = "",
     *,
     is_rejoin: bool = False,
+    discards_writes: bool = False,
     is_witness: bool = False,
     single_machine_writes: bool = False,
 ) -> NodeConfig:
@@ -41,6 +44,7 @@ async def join_cluster(
 
     `replaces`: a dead member. The node gets its name and zone, unless it is configured with its own.
     `is_rejoin`: the directory is that of a former member, and keeps its blobs. A former witness is one again.
+    `discards_writes`: also if it has writes from after a recovery parted it from the cluster.
     Raises Unavailable (unreachable, directory not usable, malformed token), Rejected (TOKEN_INVALID, NAME_TAKEN, ...).
     """
     founding.refuse_unfinished(config)
@@ -75,6 +79,8 @@ async def join_cluster(
         ),
         owners=owners,
     )
+    if former is not None and not discards_writes:
+        candidate = replace(candidate, options=_with_last_write(candidate.options, config, former))
     place = replace(config, data=rejoining.prepare(config.data)) if is_rejoin else config
     return replace(await _join_by_a_free_name(place, parsed, candidate), data=config.data)
 
@@ -86,6 +92,15 @@ def _former_identity(config: NodeConfig) -> Identity | None:
     except Unavailable as error:
         log.info("the former identity is not known", why=str(error))
         return None
+
+
+def _with_last_write(options: JoinOptions, config: NodeConfig, former: Identity) -> JoinOptions:
+    try:
+        position, recoveries = last_write(config, former)
+    except Unavailable as error:
+        log.info("the former metadata cannot be read", why=str(error))
+        return options
+    return msgspec.structs.replace(options, last_write=position, recoveries=recoveries)
 
 
 def _role_after_rejoin(config: NodeConfig, former: Identity, *, is_witness: bool) -> bool:
