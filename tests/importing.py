@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from mys3d.admin.transfer import import_control
 from mys3d.importer.duty import Importing
-from mys3d.importer.source import NULL, Changed, Details, Download, History, SourceVersion, Unreadable
+from mys3d.importer.source import NULL, Changed, Details, Download, History, Identified, SourceVersion, Unreadable
 from mys3d.model.imports import BucketSetup, Import, Options, Phase
 from mys3d.model.locks import Lock
 from mys3d.model.objects import Content
@@ -53,6 +53,8 @@ class Old:
         self.blind_spots: list[str] = []
         self.reads: list[str] = []
         self.before_read: Any = None
+        self.identified: Any = None  # what is at its address now; None: this store
+        self.users: Any = None
         self._count = 0
 
     def put(self, key: str, *parts: bytes, is_null: bool = False, etag: str = "", **details: Any) -> Stored:
@@ -72,6 +74,9 @@ class Old:
     def state(self) -> dict[str, list[Any]]:
         return {key: [_described(each) for each in stored] for key, stored in self.keys.items() if stored}
 
+    async def identify(self) -> Identified:
+        return self.identified or Identified(self.identity)
+
     async def notes(self) -> list[str]:
         return []
 
@@ -86,8 +91,8 @@ class Old:
             raise Unreadable("The source does not have this bucket.")
         return BucketSetup(name, None, True, dict(self.documents))
 
-    async def iam(self) -> None:
-        return None
+    async def iam(self) -> Any:
+        return self.users
 
     async def histories(self, bucket: str, after: str = "") -> AsyncGenerator[History, None]:
         for key in sorted(self.keys, key=self.order):

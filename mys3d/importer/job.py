@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin.transfer import import_control
 from mys3d.errors import message_of
+from mys3d.importer.deletions import OTHER_SOURCE, Deletions
 from mys3d.importer.keys import Keys
 from mys3d.importer.progress import Progress
 from mys3d.importer.setup import Setup
@@ -22,14 +23,13 @@ from mys3d.importer.transfer import Transfers, abort_uploads
 from mys3d.importer.walk import SourceChanged, Walk
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
-from mys3d.model.imports import Finding, Import, Phase, Position, Totals, Verdict
+from mys3d.model.imports import BucketSetup, Finding, Import, Phase, Position, Totals, Verdict
 from mys3d.model.names import BucketName
 from mys3d.ports import Ports
 from mys3d.registry import imported, imports, queries
 from mys3d.registry.imports import PAUSE, Pause
 
 _GONE: Final = Message("imports.bucket-gone")
-_OTHER_SOURCE: Final = Message("imports.other-source")
 
 
 class Job:
@@ -38,12 +38,13 @@ class Job:
     def __init__(self, ports: Ports, source: Source, setup: Setup, transfers: Transfers, progress: Progress) -> None:
         self._ports, self._source, self._setup = ports, source, setup
         self._transfers, self._progress = transfers, progress
+        self._deletions: Final = Deletions(ports, source, progress)
 
     async def run(self) -> None:
         """Until it waits for confirmation or is done. Raises Unusable, Rejected, Unavailable, OutcomeUnknown."""
         progress, identity = self._progress, imported.digest(self._source.identity)
         if progress.job.identity not in (b"", identity):
-            raise Unusable(_OTHER_SOURCE)
+            raise Unusable(OTHER_SOURCE)
         await progress.change(replace(progress.job, source=self._source.description, identity=identity))
         while progress.job.phase.is_running:
             await self._ports.registry.barrier()
@@ -68,20 +69,20 @@ class Job:
         """Returns the findings about the bucket itself."""
         phase, setup = self._progress.job.phase, self._setup
         try:
-            settings = await self._source.bucket(name)
+            settings, may_remove = await self._settings_of(name), await self._deletions.removals()
             if phase is Phase.COPYING:
-                if (bucket := await setup.prepare_bucket(settings)) is not None:
+                if (bucket := await setup.prepare_bucket(settings, may_remove)) is not None:
                     await self._ports.registry.propose(PAUSE.put(bucket.id, Pause()))
                     await abort_uploads(self._ports, bucket.id)
                     await self._objects(name, bucket, after)
-                    await setup.finish_bucket(await self._source.bucket(name))  # it may have changed meanwhile
+                    await setup.finish_bucket(await self._settings_of(name), may_remove)  # they may have changed
                 return []
             is_included, findings = await setup.plan_bucket(settings)
             if is_included:
                 await self._objects(name, queries.bucket(self._ports.registry.view(), BucketName(name)), after)
             if phase is Phase.PLANNING:
                 return findings
-            compared = await setup.compare_bucket(settings)
+            compared = await setup.compare_bucket(settings, may_remove)
             if is_included or any(map(_is_different, compared)):
                 return compared
             return [
@@ -94,9 +95,15 @@ class Job:
             verdict = Verdict.DIFFERENT if phase is Phase.COMPARING else Verdict.LEFT_OUT
             return [Finding(verdict, "bucket", "", str(error), name)]
 
+    async def _settings_of(self, name: str) -> BucketSetup:
+        settings = await self._source.bucket(name)
+        await self._deletions.confirm_source()
+        return settings
+
     async def _objects(self, name: str, bucket: Bucket | None, after: str) -> None:
         is_emptied = bucket is not None and await self._is_emptied(bucket)
-        keys = Keys(self._progress.job, self._source, self._transfers, name, bucket, is_emptied=is_emptied)
+        job = self._progress.job
+        keys = Keys(job, self._source, self._transfers, self._deletions, name, bucket, is_emptied=is_emptied)
         await Walk(keys, self._progress).run(after)
 
     async def _is_emptied(self, bucket: Bucket) -> bool:
@@ -110,9 +117,11 @@ class Job:
     async def _end_walk(self, names: list[str]) -> None:
         progress, job = self._progress, self._progress.job
         iam = await self._source.iam() if job.options.includes_users else None
+        await self._deletions.confirm_source()
+        may_remove = await self._deletions.removals()
         if job.phase is Phase.COPYING:
             if iam is not None:
-                await self._setup.apply_iam(iam)
+                await self._setup.apply_iam(iam, may_remove)
             await progress.change(_after_pass(progress.job))
             return
         if job.phase is Phase.PLANNING:
@@ -121,7 +130,7 @@ class Job:
             await progress.change(replace(progress.job, phase=Phase.PLANNED, plan=progress.job.walk))
             return
         findings = [Finding(Verdict.NOTE, "source", "", text) for text in await self._source.comparison_notes()]
-        findings += [] if iam is None else await self._setup.compare_iam(iam)
+        findings += [] if iam is None else await self._setup.compare_iam(iam, may_remove)
         if not job.options.buckets:
             former = partial(imported.bucket_names, source=imported.digest(self._source.identity))
             gone = sorted(set(await self._ports.registry.scan(former)) - set(names))

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of, refusal_as_cause
+from mys3d.importer.deletions import Deletions
 from mys3d.importer.matching import PLACEHOLDER, Matching, is_same, unequal_details
 from mys3d.importer.retries import with_retries
 from mys3d.importer.source import NULL, Changed, Details, History, Source, SourceVersion, Unreadable
@@ -34,6 +35,8 @@ from mys3d.s3 import version_ids
 _WRITTEN_HERE: Final = Message("imports.written-here")
 _ONLY_HERE: Final = Message("imports.only-here")
 _EMPTIED: Final = Message("imports.source-emptied")
+_NOT_PLANNED: Final = Message("imports.not-planned")
+_RECREATED: Final = Message("imports.bucket-recreated")
 _NOT_SERVED: Final = Message("imports.not-served")
 _REFUSALS: Final = {
     Reason.QUOTA_EXCEEDED: Message("imports.over-quota"),
@@ -63,11 +66,13 @@ class Keys:
     """The keys of one bucket in one walk. `bucket`: None if it does not exist here yet."""
 
     def __init__(
-        self, job: Import, source: Source, transfers: Transfers, name: str, bucket: Bucket | None, *, is_emptied: bool
-    ) -> None:
+        self, job: Import, source: Source, transfers: Transfers, deletions: Deletions, name: str,
+        bucket: Bucket | None, *, is_emptied: bool,
+    ) -> None:  # fmt: skip
         self.job, self.source, self.transfers, self.name, self.bucket = job, source, transfers, name, bucket
         self.ports: Final[ObjectPorts] = transfers.ports
         self.digest: Final = imported.digest(source.identity)
+        self.deletions: Final = deletions
         self.is_emptied: Final = is_emptied
         self.writes: Final = job.phase is Phase.COPYING
         self.asks_for_details: Final = job.phase is Phase.COMPARING or job.pass_number > 1
@@ -107,8 +112,11 @@ class Keys:
             )
         matching = Matching(local, self.digest)
         stamps = matching.stamps_of(history.versions)
-        if self.writes and not is_fresh and matching.is_own and matching.has_other_than(stamps):
-            raise _Stale
+        if matching.is_own and (gone := matching.other_than(stamps)):
+            if self.writes and not is_fresh:
+                raise _Stale
+            if stamps or not self.job.options.keeps_deleted:
+                await self._require_same_bucket(gone)
         steps = _Steps(self, key, matching, done if self.writes else Result(has_missed=done.has_missed))
         steps.result.obstacle = ""
         try:
@@ -125,6 +133,14 @@ class Keys:
         size = sum(each.size for each in history.versions)
         result.count(keys=int(bool(stamps)), versions=len(stamps), bytes=size)
         return result
+
+    async def _require_same_bucket(self, gone: list[Version]) -> None:
+        """Before these versions are deleted, overwritten or hidden. Raises Unreadable, Unusable, Unavailable."""
+        assert self.bucket is not None, "it has versions"
+        if self.writes:
+            await self.deletions.confirm_source()
+        if self.deletions.is_recreated(self.bucket, gone):
+            raise Unreadable(_RECREATED)
 
 
 class _Stale(Exception):
@@ -186,7 +202,7 @@ class _Steps:
             hides = own.is_marker and current is not None and not current.is_marker and own.id > current.id
             is_kept = self._keys.job.options.keeps_deleted and stamp not in known and not hides
             if not is_kept and stamp not in not_added:  # a copy that is out of order may be the only readable one
-                await self._delete(own)
+                await self._delete(own, is_spare=stamp in known)
 
     def _require_second_miss(self) -> None:
         """Raises Changed, unless the key was listed again after a version was not found."""
@@ -311,7 +327,8 @@ class _Steps:
         else:
             self._note(Message("imports.details-differ", version=_named(version), details=what), updated_versions=1)
 
-    async def _delete(self, own: Version) -> None:
+    async def _delete(self, own: Version, *, is_spare: bool) -> None:
+        """`is_spare`: it is a placeholder, or was copied again further up, so nothing is lost with it."""
         if self._keys.is_emptied:
             self._leave_out(_EMPTIED)
         elif not self._matching.is_untouched(own):
@@ -320,9 +337,12 @@ class _Steps:
             self._leave_out(
                 Message("imports.gone-but-stays", version=version_ids.of(own), why=_REFUSALS[Reason.LOCKED])
             )
+        elif self._keys.deletions.is_plan_used_up and not is_spare:
+            self._leave_out(_NOT_PLANNED)
+        elif self._keys.writes:
+            command = DeleteImported(self._bucket_id, self._key, self._claim, own.id)
+            await self._keys.deletions.counted(partial(self._ports.registry.propose, command))
         else:
-            if self._keys.writes:
-                await self._ports.registry.propose(DeleteImported(self._bucket_id, self._key, self._claim, own.id))
             self._note(Message("imports.version-gone", version=version_ids.of(own)), deleted_versions=1)
 
 

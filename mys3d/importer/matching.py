@@ -95,8 +95,10 @@ class Matching:
     def stamp(self, version: Version) -> bytes:
         return self._ledger[version.id].stamp
 
-    def has_other_than(self, stamps: Sequence[bytes]) -> bool:
-        return bool(self._positions.keys() - {*stamps, PLACEHOLDER})
+    def other_than(self, stamps: Sequence[bytes]) -> list[Version]:
+        """The imported versions that have none of these stamps."""
+        others = self._positions.keys() - {*stamps, PLACEHOLDER}
+        return [self.local.versions[position] for stamp in others for position in self._positions[stamp]]
 
     def is_pinned(self, now: Instant) -> bool:
         """True when a version that is not matched yet could not be replaced by another copy of it further up."""

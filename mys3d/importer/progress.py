@@ -47,6 +47,21 @@ class Progress:
             error="",
         )
 
+    async def count_deletion(self) -> None:
+        """Count a version as deleted at once, and return when that is saved. Raises as `save`."""
+        self.job = replace(self.job, walk=self.job.walk + Totals(deleted_versions=1))
+        count = self.job.deleted_versions
+        try:
+            async with self._lock:
+                if self._saved.deleted_versions < count:  # else the save of another key has included it
+                    await self._save()
+        except BaseException:
+            self.uncount_deletion()
+            raise
+
+    def uncount_deletion(self) -> None:
+        self.job = replace(self.job, walk=self.job.walk + Totals(deleted_versions=-1))
+
     async def change(self, job: Import) -> None:
         """Save a row that has the same findings, or none. Raises as `save`."""
         async with self._lock:

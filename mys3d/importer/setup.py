@@ -16,7 +16,16 @@ from mys3d.importer.source import Details, Unreadable
 from mys3d.messages import Message
 from mys3d.minio.migration import buckets, exposure, iam, iam_export
 from mys3d.minio.migration.buckets import Stage
-from mys3d.minio.migration.draft import Draft, Status, as_comparison, as_plan, carry_out, try_out
+from mys3d.minio.migration.draft import (
+    Draft,
+    MayRemove,
+    Status,
+    any_removal,
+    as_comparison,
+    as_plan,
+    carry_out,
+    try_out,
+)
 from mys3d.minio.migration.settings import wanted_of
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import DefaultEncryption, Method
@@ -51,26 +60,28 @@ class Setup:
         draft, is_usable = await try_out(self._ports, self._identity, plan)
         return is_usable, as_plan(draft.entries)
 
-    async def prepare_bucket(self, bucket: BucketSetup) -> Bucket | None:
+    async def prepare_bucket(self, bucket: BucketSetup, may_remove: MayRemove = any_removal) -> Bucket | None:
         """Create it, with what has to be in place before its objects. None: they must not be imported."""
-        if not await self._write(bucket, Stage.BEFORE_OBJECTS):
+        if not await self._write(bucket, Stage.BEFORE_OBJECTS, may_remove):
             return None
         return queries.bucket(self._ports.registry.view(), BucketName(bucket.name))
 
-    async def finish_bucket(self, bucket: BucketSetup) -> None:
+    async def finish_bucket(self, bucket: BucketSetup, may_remove: MayRemove = any_removal) -> None:
         """Apply the other settings, after its objects."""
-        await self._write(bucket, Stage.COMPLETE)
+        await self._write(bucket, Stage.COMPLETE, may_remove)
 
-    async def compare_bucket(self, bucket: BucketSetup) -> list[Finding]:
-        draft, _ = await try_out(self._ports, self._identity, partial(self._reconcile, bucket, Stage.COMPLETE))
+    async def compare_bucket(self, bucket: BucketSetup, may_remove: MayRemove = any_removal) -> list[Finding]:
+        draft, _ = await try_out(
+            self._ports, self._identity, partial(self._reconcile, bucket, Stage.COMPLETE), may_remove
+        )
         return as_comparison(draft.entries)
 
     def _reconcile(self, bucket: BucketSetup, stage: Stage, draft: Draft) -> bool:
         has_key_server = self._ports.key_server is not None
         return buckets.reconcile(draft, wanted_of(bucket), stage, has_key_server=has_key_server)
 
-    async def _write(self, bucket: BucketSetup, stage: Stage) -> bool:
-        _, is_usable = await carry_out(self._ports, self._identity, partial(self._reconcile, bucket, stage))
+    async def _write(self, bucket: BucketSetup, stage: Stage, may_remove: MayRemove) -> bool:
+        _, is_usable = await carry_out(self._ports, self._identity, partial(self._reconcile, bucket, stage), may_remove)
         if is_usable:
             await buckets.create_default_key(self._ports, self._vault, bucket.name)
         return is_usable
@@ -100,11 +111,11 @@ class Setup:
 
         return as_plan((await try_out(self._ports, self._identity, plan))[0].entries)
 
-    async def apply_iam(self, iam: IamSetup) -> None:
-        await carry_out(self._ports, self._identity, partial(self._reconcile_iam, iam))
+    async def apply_iam(self, iam: IamSetup, may_remove: MayRemove = any_removal) -> None:
+        await carry_out(self._ports, self._identity, partial(self._reconcile_iam, iam), may_remove)
 
-    async def compare_iam(self, iam: IamSetup) -> list[Finding]:
-        draft, _ = await try_out(self._ports, self._identity, partial(self._reconcile_iam, iam))
+    async def compare_iam(self, iam: IamSetup, may_remove: MayRemove = any_removal) -> list[Finding]:
+        draft, _ = await try_out(self._ports, self._identity, partial(self._reconcile_iam, iam), may_remove)
         return as_comparison(draft.entries)
 
     def _reconcile_iam(self, setup: IamSetup, draft: Draft) -> None:

@@ -4,7 +4,7 @@ Law: a source is only read. It never reports a key or version as absent unless i
 imported copy. Its methods raise Unavailable when the source as a whole does not answer, and may then be called again.
 """
 
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -72,6 +72,14 @@ class Download:
     checksums: tuple[Checksum, ...] = ()  # of S3's checksum headers
 
 
+class Identified(msgspec.Struct, frozen=True):
+    """What is at the place of the source now."""
+
+    identity: str
+    # By name, if the identity is only an address, and the store is known never to change these dates.
+    buckets_created_at: Mapping[str, Instant | None] = {}
+
+
 class Source(Protocol):
     @property
     def identity(self) -> str:
@@ -81,6 +89,10 @@ class Source(Protocol):
     @property
     def description(self) -> str:
         """Such as "MinIO 2025-01-20", "MinIO volume" or "S3 store"."""
+        ...
+
+    async def identify(self) -> Identified:
+        """Ask again. Raises Unusable."""
         ...
 
     async def notes(self) -> list[str]:

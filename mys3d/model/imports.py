@@ -122,6 +122,11 @@ class Import(msgspec.Struct, frozen=True, array_like=True):
     moving_bytes: int = 0  # copied beyond `position`, such as the first part of a large object
     identity: bytes = b""  # the hash of the planned source's id; empty: not known yet
 
+    @property
+    def deleted_versions(self) -> int:
+        """By all passes so far."""
+        return self.copied.deleted_versions + (self.walk.deleted_versions if self.phase is Phase.COPYING else 0)
+
     def restarted(self, phase: Phase) -> "Import":
         """At the beginning of a walk. A comparison begins without findings."""
         job = msgspec.structs.replace(self, phase=phase, position=Position(), walk=Totals(), moving_bytes=0)

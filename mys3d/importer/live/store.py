@@ -22,7 +22,7 @@ from mys3d.importer.live.opening import Recognised, origin_of, recognise
 from mys3d.importer.live.requests import Maker, Requests, parse, reason
 from mys3d.importer.live.seaweed import SeaweedListing
 from mys3d.importer.live.versions import ReadAhead, VersionReader
-from mys3d.importer.source import Details, Download, History, Source, SourceVersion, Unreadable, Unusable
+from mys3d.importer.source import Details, Download, History, Identified, Source, SourceVersion, Unreadable, Unusable
 from mys3d.messages import Message
 from mys3d.model.imports import BucketSetup, IamSetup
 from mys3d.model.names import Instant
@@ -62,6 +62,19 @@ class LiveStore:
         self._ahead: Final = ReadAhead()
         self._may_inspect: bool | None = None  # None: the store was not asked yet
         self._foreign_classes: Final[set[str]] = set()  # that its listings have shown
+
+    async def identify(self) -> Identified:
+        """LIMIT: other stores have no id, and some change the dates of their buckets."""
+        if self._maker not in (Maker.MINIO, Maker.MYS3D):
+            return Identified(self.identity)
+        identity = (await recognise(self._ports, self._store, self._address.url)).identity
+        if identity != self._address.url:
+            return Identified(identity)
+        try:
+            await self.bucket_names()
+        except Unusable:  # this key may not list them
+            return Identified(identity)
+        return Identified(identity, self._created or {})
 
     async def notes(self) -> list[str]:
         notes = await self.comparison_notes()

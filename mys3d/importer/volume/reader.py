@@ -18,7 +18,17 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import message_of
-from mys3d.importer.source import Changed, Details, Download, History, Source, SourceVersion, Unreadable, Unusable
+from mys3d.importer.source import (
+    Changed,
+    Details,
+    Download,
+    History,
+    Identified,
+    Source,
+    SourceVersion,
+    Unreadable,
+    Unusable,
+)
 from mys3d.importer.volume import settings, users
 from mys3d.importer.volume.blocks import Blocks
 from mys3d.importer.volume.bodies import Body
@@ -57,6 +67,10 @@ class Volume:
     @property
     def description(self) -> str:
         return str(Message("imports.minio-volume"))
+
+    async def identify(self) -> Identified:
+        await trio.to_thread.run_sync(self._check_drive)
+        return Identified(self.identity)
 
     async def notes(self) -> list[str]:
         try:
@@ -182,6 +196,10 @@ class Volume:
             if directory is None and names[0] != SYSTEM:
                 raise Unreadable(Message("import_volume.no-bucket"))
             yield top, directory
+
+    def _check_drive(self) -> None:
+        with self._drive.top():
+            return
 
     def _check_bucket(self, name: str) -> None:
         with self._directory(_bucket_path(name)):

@@ -121,10 +121,15 @@ class Keys:
 
         `text` gets the subject of its sentence, which depends on that.
         """
+        kind, subject = self._called(name)
+        if kind == SERVICE_ACCOUNT or status is not Status.SAME:
+            self._draft.say(status, kind, name, text(subject=subject))
+
+    def _called(self, name: str) -> tuple[str, Message]:
+        """The kind and the subject of the findings about a key."""
         if name not in self._export.users and name != self._owner_here(name):
-            self._draft.say(status, SERVICE_ACCOUNT, name, text(subject=_SERVICE_ACCOUNT))
-        elif status is not Status.SAME:
-            self._draft.say(status, USER, name, text(subject=Message("migration.the-access-key")))
+            return SERVICE_ACCOUNT, _SERVICE_ACCOUNT
+        return USER, Message("migration.the-access-key")
 
     def remove_stale(self) -> None:
         """Delete the imported keys that the source no longer has, or has for another user."""
@@ -134,10 +139,13 @@ class Keys:
             origin = draft.origin(item)
             if wanted is not None and (origin is not Origin.IMPORTED or not self._has_moved(name, wanted)):
                 continue
+            kind, subject = self._called(name)
             if origin is Origin.CHANGED:
                 self._say(Status.LEFT_OUT, name, partial(Message, "migration.gone-but-changed"))
             elif origin is Origin.DELETED:
                 draft.confirm(item)
+            elif wanted is None and (held := draft.holds_back(kind, name, subject)):
+                draft.say(Status.LEFT_OUT, kind, name, held)
             else:
                 self._say(Status.PENDING, name, partial(pending_text, exists=True, is_wanted=False))
                 draft.write(draft.step(item, DeleteKey(AccessKey(name))))

@@ -153,12 +153,18 @@ class _Run:
         """Withdraw what the source has changed, so that no new object arrives under a setting that it never had."""
         if self._stage is not Stage.BEFORE_OBJECTS:
             return
-        for name in _WITHDRAWN:
+        for name in (each for each in _WITHDRAWN if not self._held_back(each)):
             if name in self._values and not self._is_same(name) and self._draft.origin(self._item(name)).is_writable:
                 denials = self._wanted.denials if name == "policy" and not self._is_shared else None
                 interim = None if denials is None else BucketPolicy(denials, is_strict=True)
                 if self._current(name) != interim:
                     self._write(name, interim)
+
+    def _held_back(self, name: str) -> Message | None:
+        """Why a setting stays although the source no longer has it. None: that is not so."""
+        if name not in self._values or self._values[name] is not None or self._current(name) is None:
+            return None
+        return self._draft.holds_back(name, "", SETTINGS[name].title, self._name)
 
     def _more_open(self) -> Message | None:
         bucket, draft = self._bucket, self._draft
@@ -171,7 +177,7 @@ class _Run:
             return Message("migration.is-website")
         origin, here, there = draft.origin(self._item("policy")), self._current("policy"), self._values.get("policy")
         follows = origin is Origin.IMPORTED or (origin is Origin.ABSENT and not self._is_shared)
-        if (follows and "policy" in self._values) or self._is_same("policy"):
+        if (follows and "policy" in self._values and not self._held_back("policy")) or self._is_same("policy"):
             return None
         allowed, present = policies.statements_of(there and there.text), policies.statements_of(here and here.text)
         if self._wanted.setup.is_minio and all(each.is_deny for each in present):
@@ -242,7 +248,7 @@ class _Run:
         if name == "tagging" and self._bucket.has_abac:
             return Message("migration.has-abac", subject=title)
         if value is None:
-            return Message("migration.permanent", subject=title) if name in _PERMANENT else None
+            return Message("migration.permanent", subject=title) if name in _PERMANENT else self._held_back(name)
         if self._is_shared and name in _NOT_FOR_SHARED:
             return Message("migration.bucket-shared", subject=title)
         if name == "policy" and block is not None and block.block_policy and _is_public(value):

@@ -25,6 +25,7 @@ from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay, Reader
 
 T = TypeVar("T")
+MayRemove = Callable[[Finding], bool]  # asked with the finding that announces a removal in a plan
 # What a plan announces is a difference in a comparison.
 _IN_A_COMPARISON: Final = {
     "migration.will-create": "migration.not-created",
@@ -70,15 +71,20 @@ class Entry:
     bucket: str = ""
 
 
+def any_removal(_: Finding) -> bool:
+    return True
+
+
 class Draft:
     """`rows` shows the cluster as it would be after `commands`."""
 
-    def __init__(self, reader: Reader, source: str, now: Instant) -> None:
+    def __init__(self, reader: Reader, source: str, now: Instant, may_remove: MayRemove = any_removal) -> None:
         """`source`: the identity of the other store. Empty: no marks are kept, so only what is absent is written."""
         self.before: Final = reader
         self.rows: Final = Overlay(reader)
         self.source: Final = source
         self.now: Final = now
+        self.may_remove: Final = may_remove
         self.commands: Final[list[ApplyImportSteps]] = []
         self.entries: Final[list[Entry]] = []
         self._index: Final = queries.applied(reader)[0]
@@ -117,11 +123,20 @@ class Draft:
         if self.origin(item) in (Origin.CHANGED, Origin.DELETED):
             self.write(self.step(item))
 
+    def holds_back(self, kind: str, name: str, subject: Message, bucket: str = "") -> Message | None:
+        """Why an item that the source no longer has must stay. None: it may be removed."""
+        announced = Finding(
+            Verdict.INCLUDED, kind, name, str(pending_text(subject, exists=True, is_wanted=False)), bucket
+        )
+        return None if self.may_remove(announced) else Message("migration.removal-not-planned", subject=subject)
+
     def say(self, status: Status, kind: str, name: str, text: Message, bucket: str = "") -> None:
         self.entries.append(Entry(status, kind, name, text, bucket))
 
 
-async def try_out(ports: ObjectPorts, source: str, reconcile: Callable[[Draft], T]) -> tuple[Draft, T]:
+async def try_out(
+    ports: ObjectPorts, source: str, reconcile: Callable[[Draft], T], may_remove: MayRemove = any_removal
+) -> tuple[Draft, T]:
     """Run `reconcile` in a thread, and change nothing. The draft's rows cannot be read afterwards.
 
     Raises Unavailable, also while a member runs a release without imports.
@@ -132,17 +147,19 @@ async def try_out(ports: ObjectPorts, source: str, reconcile: Callable[[Draft], 
     now = ports.clock.now()
 
     def run(reader: Reader) -> tuple[Draft, T]:
-        draft = Draft(reader, source, now)
+        draft = Draft(reader, source, now, may_remove)
         return draft, reconcile(draft)
 
     return await ports.registry.scan(run)
 
 
-async def carry_out(ports: ObjectPorts, source: str, reconcile: Callable[[Draft], T]) -> tuple[Draft, T]:
+async def carry_out(
+    ports: ObjectPorts, source: str, reconcile: Callable[[Draft], T], may_remove: MayRemove = any_removal
+) -> tuple[Draft, T]:
     """As `try_out`, and propose the steps in their order. Raises Unavailable, OutcomeUnknown."""
     why = ""
     for _ in range(limits.import_drafts_max):
-        draft, result = await try_out(ports, source, reconcile)
+        draft, result = await try_out(ports, source, reconcile, may_remove)
         try:
             if await _propose(ports, draft.commands):
                 return draft, result

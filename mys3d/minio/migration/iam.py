@@ -48,7 +48,7 @@ def reconcile(draft: Draft, export: Export, vault: Vault, entropy: Entropy) -> N
     vault = vault.copy()  # this runs in a thread, while the cluster key may be rotated
     if vault.generation != queries.key_generation(draft.rows):  # secrets could be neither compared nor stored
         raise Unavailable(Message("migration.keys-rotating"))
-    trial = Draft(draft.before, draft.source, draft.now)
+    trial = Draft(draft.before, draft.source, draft.now, draft.may_remove)
     _Run(trial, export, vault, entropy).run()
     for user in list(_at_risk(trial, draft)):
         held = rights_of(draft.rows, user.id)
@@ -276,6 +276,8 @@ class _Run:
                 draft.confirm(item)
             elif origin is Origin.CHANGED:
                 self._say(Status.LEFT_OUT, item, Message("migration.gone-but-changed", subject=subject))
+            elif held := draft.holds_back(kind, name, subject):
+                self._say(Status.LEFT_OUT, item, held)
             elif why := draft.write(draft.step(item, _removal(draft.rows, item))):
                 if kind == USER:
                     self._disable(item)

@@ -4,7 +4,8 @@ import pytest
 
 import tests.importer.stores
 import tests.sites
-from mys3d.importer.source import Unreadable, Unusable
+from mys3d.errors import Unavailable
+from mys3d.importer.source import Identified, Unreadable, Unusable
 from mys3d.ports import HttpAnswer
 from tests.importer.stores import bytes_of, listed, source_of, when
 from tests.sites import refusal
@@ -52,3 +53,20 @@ async def test_buckets_are_listed_page_by_page_and_an_endless_list_is_refused(st
     store.instead = lambda request: page("b", "next")
     with pytest.raises(Unusable, match="does not end"):
         await source.bucket_names()
+
+
+async def test_a_store_is_asked_for_its_id_again_and_without_one_for_the_dates_of_its_buckets(store, autojump_clock):
+    source = await source_of(store)
+    assert await source.identify() == Identified("http://store", {"photos": store.bucket.created_at // 1000 * 1000})
+    store.instead = when("minio/admin/v3/info", HttpAnswer(200, {}, b'{"deploymentID": "another"}'))
+    assert await source.identify() == Identified("another")
+    assert await (await source_of(store, "AmazonS3")).identify() == Identified("http://store")
+
+
+async def test_an_object_that_is_throttled_is_not_unreadable(store, autojump_clock):
+    await store.put("a", b"one")
+    source = await source_of(store)
+    ((version,),) = (history.versions for history in await listed(source))
+    store.instead = when("photos/a", refusal(503, "SlowDown"))
+    with pytest.raises(Unavailable, match="SlowDown"):
+        await source.details("photos", version)

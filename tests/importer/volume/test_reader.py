@@ -65,7 +65,7 @@ async def test_an_unmounted_volume_is_unavailable_and_not_empty(volume: Path) ->
     source = opened(volume)
     volume.rename(volume.with_name("elsewhere"))
     for _ in ("without its mount point", "with it"):
-        for call in (source.bucket_names, source.iam, lambda: source.history("plain", "a")):
+        for call in (source.identify, source.bucket_names, source.iam, lambda: source.history("plain", "a")):
             with pytest.raises(Unavailable):
                 await call()
         volume.mkdir(exist_ok=True)
@@ -86,7 +86,7 @@ async def test_another_volume_at_the_same_path_is_unavailable(volume: Path) -> N
     for name in (".minio.sys/config/iam", "plain"):
         (volume / name).mkdir(parents=True)
     (volume / ".minio.sys/format.json").write_text('{"format": "xl-single", "id": "other", "xl": {"sets": [["a"]]}}')
-    for call in (source.bucket_names, source.iam, lambda: source.history("plain", "a")):
+    for call in (source.identify, source.bucket_names, source.iam, lambda: source.history("plain", "a")):
         with pytest.raises(Unavailable, match="still mounted"):
             await call()
 
