@@ -60,7 +60,7 @@ class History(msgspec.Struct, frozen=True):
 
     series: str
     timeline: Timeline  # its last stage is that of this backup
-    branch: str = ""  # changes when a node starts as a copy beside its original, or with --accept-data-loss
+    branch: str = ""  # changes whenever the cluster knows that it begins a new history
     takes_over: str = ""  # the cluster's backups without a history belong to this series, up to this name
 
 

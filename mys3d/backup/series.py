@@ -13,8 +13,7 @@ import msgspec
 from blake3 import blake3
 
 from mys3d.backup.format import History, Manifest
-from mys3d.model.lineage import Lineage
-from mys3d.registry import queries
+from mys3d.registry import histories, queries
 from mys3d.registry.timeline import timeline
 from mys3d.registry.transaction import Reader
 
@@ -32,28 +31,26 @@ def grouped(manifests: Sequence[Manifest]) -> dict[str, list[Manifest]]:
     return groups
 
 
-def history_of(rows: Reader, lineage: Lineage, manifests: Sequence[Manifest], name: str) -> History | None:
+def history_of(rows: Reader, manifests: Sequence[Manifest], name: str) -> History | None:
     """That of a new backup of these rows. None: the cluster is below level 5.
 
-    `lineage`: of the node that the rows were read from. `manifests`: all of the destination, oldest first.
+    `manifests`: all of the destination, oldest first.
     """
     cluster, past = queries.cluster(rows), timeline(rows)
     assert cluster is not None, "a cluster that serves has an id"
     if not past.stages:
         return None
-    branch = f"{lineage.origin if lineage.is_fork else ''}/{lineage.epoch}" if lineage.is_fork or lineage.epoch else ""
-    is_alone = len(queries.members(rows)) == 1  # a member that has lost data gets it back from the others
+    branch = "" if (begun := histories.current(rows)) is None else f"{begun.branch.offset:x}"
     own = [each for each in manifests if each.cluster_id == cluster.cluster_id]
     lasts = {each.history.series: each.history for each in own if each.history}
     for last in (each.history for each in reversed(own) if each.history and lasts[each.history.series] is each.history):
         stage = last.timeline.stages[-1]
         is_same_term = stage.token == past.stages[-1].token  # a run that began after this one may have ended first
-        is_same_branch = last.timeline.recovery == past.recovery and (last.branch == branch or not is_alone)
-        if is_same_branch and (is_same_term or past.has_passed(stage)):
+        if last.branch == branch and (is_same_term or past.has_passed(stage)):
             return History(last.series, past, branch, last.takes_over)
     # Runs that begin a series at the same time arrive at the same id.
-    seed = msgspec.json.encode([past.stages[-1].token, branch if is_alone else "", sorted(lasts)])
-    takes_over = past.recovery is None and not (branch and is_alone) and _may_continue(rows, own)
+    seed = msgspec.json.encode([past.stages[-1].token, branch, sorted(lasts)])
+    takes_over = not branch and _may_continue(rows, own)
     return History(blake3(seed).hexdigest(_ID_BYTES), past, branch, name if takes_over else "")
 
 
@@ -103,4 +100,9 @@ def _is_passed(other: Manifest, newest: Manifest, is_same_series: bool) -> bool:
     if other.history is None:
         first = past.recoveries[0] if past.recoveries else None
         return first is not None and other.term <= first.term and other.index <= first.index
-    return other.history.branch == newest.history.branch and past.has_passed(other.history.timeline.stages[-1])
+    is_recovered = (
+        other.history.timeline.recoveries != past.recoveries
+    )  # unlike a copy, it is meant to be the successor
+    return (is_recovered or other.history.branch == newest.history.branch) and past.has_passed(
+        other.history.timeline.stages[-1]
+    )

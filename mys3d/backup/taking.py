@@ -29,7 +29,6 @@ from mys3d.backup.repairing import Repair
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef, batches
-from mys3d.model.lineage import Lineage
 from mys3d.registry import carried, entries, keys, members, queries, schedules
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.transaction import Transaction
@@ -50,10 +49,6 @@ class Source(Protocol):
 
     def positions(self, blobs: Sequence[BlobRef]) -> Sequence[int]:
         """As `calls.BlobPositions`."""
-        ...
-
-    def lineage(self) -> Lineage:
-        """That of the node which answers."""
         ...
 
 
@@ -228,7 +223,7 @@ class Backup:
             lost=tuple(lost),
             has_copies=True,
             reread_until=self.repair.reread_until,
-            history=series.history_of(self._rows, self._source.lineage(), others, name),
+            history=series.history_of(self._rows, others, name),
             counted_at=clock.reading.counted if clock.offset_ms else 0,
             every_seconds=max((each.every_seconds for each in running), default=0),
         )

@@ -37,10 +37,6 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
     stages: tuple[Stage, ...] = ()
     recoveries: tuple[Recovery, ...] = ()
 
-    @property
-    def recovery(self) -> Recovery | None:
-        return self.recoveries[-1] if self.recoveries else None
-
     def has_passed(self, stage: Stage) -> bool:
         return any(each.token == stage.token and each.index >= stage.index for each in self.stages)
 

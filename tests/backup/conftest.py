@@ -25,7 +25,6 @@ from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
-from mys3d.model.lineage import Lineage
 from mys3d.model.names import AccessKey
 from mys3d.registry import queries
 from mys3d.registry.commands import PutCredential
@@ -50,14 +49,10 @@ class Origin:
     asked: list[int] = field(default_factory=list)  # how many blobs at a time
     fails_after: int = 1_000_000
     has_hard_disks: bool = False
-    runs: Lineage = field(default_factory=Lineage)
 
     def hold(self, *, freezes: bool) -> BackupHold:
         self.holds_count += 1
         return BackupHold(600, 7, 1, [("1.sst", 5), ("CURRENT", 2)])
-
-    def lineage(self) -> Lineage:
-        return self.runs
 
     def piece(self, snapshot: int, file: int, start: int, stop: int) -> bytes:
         assert snapshot == 7

@@ -12,9 +12,9 @@ from mys3d.backup import format as form
 from mys3d.backup.format import Manifest
 from mys3d.backup.manifests import backups_in, manifests_in
 from mys3d.backup.retention import keep_newest, remove_backups
-from mys3d.model.lineage import Lineage
-from mys3d.model.names import Instant, LogIndex, NodeId, Term
-from mys3d.registry import entries, members
+from mys3d.model.names import Instant, LogIndex, Term
+from mys3d.registry import entries
+from mys3d.registry.histories import BeginHistory
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.timeline import NoteBackup, note_recovery
@@ -30,10 +30,18 @@ def started(origin: Origin, entries_count: int = 1) -> Origin:
     return replace(origin, rows=rows)
 
 
+def branched(origin: Origin) -> Origin:
+    """A clone of this state which knows that it begins a new history."""
+    clone = started(origin)
+    assert isinstance(clone.rows, Overlay)
+    BeginHistory(os.urandom(4)).apply(clone.rows, Moment(entries.applied(clone.rows)[0], Instant(0)))
+    return clone
+
+
 def recovered(origin: Origin) -> Origin:
     rows = Overlay(origin.rows)
     note_recovery(rows, "survivor")
-    return started(replace(origin, rows=rows))
+    return branched(replace(origin, rows=rows))
 
 
 def back_up(origin: Origin, place: Memory, keep: int | None = 1) -> Manifest:
@@ -97,23 +105,13 @@ async def test_backups_of_an_earlier_release_with_a_later_state_are_never_taken_
     assert (manifests_in(place), rivals(place)) == ([later.name, last.name], [later])
 
 
-@pytest.mark.parametrize("runs", [Lineage("copy", is_fork=True), Lineage(epoch=5)])
 @pytest.mark.parametrize("has_timeline", [False, True])
-async def test_a_copy_or_an_accepted_loss_begins_a_series(origin: Origin, runs: Lineage, has_timeline: bool) -> None:
+async def test_a_copy_or_an_accepted_loss_begins_a_series(origin: Origin, has_timeline: bool) -> None:
     place, node = Memory(), started(origin)
     first = back_up(node, place) if has_timeline else take(node, place)[1]
-    other = replace(started(node), runs=runs)
+    other = branched(node)
     *_, last = (back_up(other, place) for _ in range(2))
     assert (manifests_in(place), rivals(place)) == ([first.name, last.name], [first])
-
-
-async def test_a_member_that_has_caught_up_after_a_loss_continues_the_series(origin: Origin) -> None:
-    place, node = Memory(), started(origin)
-    assert isinstance(node.rows, Overlay)
-    members.put_member(node.rows, msgspec.structs.replace(members.members(node.rows)[0], id=NodeId("second")))
-    back_up(node, place)
-    last = back_up(replace(started(node), runs=Lineage(epoch=5)), place)
-    assert manifests_in(place) == [last.name]
 
 
 async def test_two_clones_that_continue_a_series_at_the_same_moment_keep_each_others_backups(origin: Origin) -> None:

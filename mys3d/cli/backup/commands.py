@@ -42,9 +42,7 @@ from mys3d.errors import Unavailable
 from mys3d.messages import Message
 from mys3d.messages.units import counted
 from mys3d.model.body import BlobRef
-from mys3d.model.lineage import Lineage
 from mys3d.node.offline import stopped
-from mys3d.node.ownership import stamps
 from mys3d.registry import queries
 
 _READ_SECONDS: Final = 120.0
@@ -199,10 +197,6 @@ class Source:
             return self._call(calls.LocateBlobs(tuple(blob.digest.hex() for blob in blobs))).positions
         except Failure:  # a node of release 0.12 does not know this call; any other refusal ends the next one
             return []
-
-    def lineage(self) -> Lineage:
-        history = stamps.read_history(self.node.data)
-        return Lineage() if history is None else history.lineage  # a node of release 0.12 has none
 
     def _call(self, request: calls.Request[_Response]) -> _Response:
         try:
