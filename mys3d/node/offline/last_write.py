@@ -18,12 +18,13 @@ from mys3d.registry.timeline import timeline
 # What a cluster commits by itself, and nobody misses.
 _HOUSEKEEPING: Final = (
     commands.AbandonBody, commands.BeginHistory, commands.BeginLayout, commands.BumpGcEpoch, commands.CancelOperation,
-    commands.CompareRows, commands.CondemnRows, commands.CountBucket, commands.CreateToken, commands.DropChanges,
-    commands.DropCodingPlan, commands.FinishRun, commands.JoinMember, commands.NoteBackup, commands.NoteKeyUses,
-    commands.NoteTrouble, commands.Reap, commands.RecordBackup, commands.ReleaseLayout, commands.RemoveMember,
-    commands.RenewRun, commands.ReportCopied, commands.ReportHomes, commands.ReportShards, commands.ReportStored,
-    commands.RequestRun, commands.RotateKeys, commands.SealLayout, commands.SetCodingGoal, commands.SetCodingPlan,
-    commands.SetForm, commands.SetSingleWriter, commands.StartRun, commands.SweepSnapshots, commands.UpdateMember,
+    commands.CompareRows, commands.CondemnRows, commands.ConfirmTime, commands.CountBucket, commands.CreateToken,
+    commands.DropChanges, commands.DropCodingPlan, commands.FinishRun, commands.JoinMember, commands.NoteBackup,
+    commands.NoteKeyUses, commands.NoteTrouble, commands.Reap, commands.RecordBackup, commands.ReleaseLayout,
+    commands.RemoveMember, commands.RenewRun, commands.ReportCopied, commands.ReportHomes, commands.ReportShards,
+    commands.ReportStored, commands.RequestRun, commands.RotateKeys, commands.SealLayout, commands.SetCodingGoal,
+    commands.SetCodingPlan, commands.SetForm, commands.SetSingleWriter, commands.StartRun, commands.SweepSnapshots,
+    commands.UpdateMember,
 )  # fmt: skip
 
 
