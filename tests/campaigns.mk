@@ -144,6 +144,11 @@ space: setup ## Fill disks of three file systems, delete, and see the space retu
 operators: setup ## Add, move, drain and replace nodes under load
 	@$(campaign) tests/campaigns/test_operating.py $(ARGS)
 
+# short: SEED=1 HISTORIES=4 JOBS=4
+operator-model: setup ## Play random histories of an operator; HISTORIES=200, JOBS=4, RELEASE=0.13 judges that one (root)
+	@MYS3D_CAMPAIGN_HISTORIES=$(HISTORIES) MYS3D_CAMPAIGN_JOBS=$(JOBS) MYS3D_CAMPAIGN_RELEASE=$(RELEASE) \
+		$(campaign) tests/operator/test_histories.py $(ARGS)
+
 # short: K=dead_voter
 lost-node: setup ## Replace and remove dead nodes
 	@$(campaign) tests/system/test_members.py tests/system/test_departures.py $(ARGS)
