@@ -59,6 +59,10 @@ def warnings_of(node):
     ]
 
 
+def snapshots_of(node):
+    return json.loads(node.say("admin", "snapshot-list", "--json"))["buckets"][0]["snapshots"]
+
+
 def backups_in(node, folder):
     return [each["name"] for each in json.loads(node.software.run("backup", "list", folder, "--json").stdout or "[]")]
 
@@ -68,9 +72,9 @@ def test_boots_with_wrong_clocks_cost_no_backup_no_snapshot_and_no_lock(node, tm
     s3, folder = client(node), tmp_path / "backups"
     s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
     node.say("snapshot", "schedule", "vault", "--weekly", "1")
-    node.say("backup", "schedule", "set", folder, "--every", "1d", "--keep", "1")
+    node.say("backup", "schedule", "set", folder, "--every", "1d", "--keep", "1", "--allow-root-disk")
     (backup,) = eventually(lambda: backups_in(node, folder), 120, "the first backup", 1)
-    snapshots = json.loads(node.say("admin", "snapshot-list"))["buckets"][0]["snapshots"]
+    snapshot = eventually(lambda: snapshots_of(node), 120, "the first snapshot", 1)[0]
 
     boot(node, -400 * DAY)
     assert warnings_of(node) == ["clock-behind"]
@@ -85,7 +89,7 @@ def test_boots_with_wrong_clocks_cost_no_backup_no_snapshot_and_no_lock(node, tm
         s3.delete_object(**version)
     eventually(lambda: "backup.ended" in node.output(), 120, "the schedule returns to the right date")
     assert backups_in(node, folder)[0] == backup
-    assert json.loads(node.say("admin", "snapshot-list"))["buckets"][0]["snapshots"][:1] == snapshots
+    assert snapshots_of(node)[0] == snapshot
 
 
 def test_a_cluster_that_0_13_has_pushed_ahead_voids_no_lock_and_has_a_way_back(node, tmp_path):
