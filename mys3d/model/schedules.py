@@ -200,7 +200,9 @@ def _in_step(schedule: Schedule, after: int) -> int:
 
 
 def next_backup_at(schedule: Schedule, runs: Runs, now: int) -> int:
-    return _corrected(schedule, runs, max(runs.due_at, runs.retry_at), now)
+    """A retry that a wrong clock has put far ahead is dropped: the backup that was due by the right one is next."""
+    retry_at = runs.retry_at if runs.retry_at <= now + 1000 * (schedule.every_seconds + _DAY_SECONDS) else 0
+    return max(_corrected(schedule, runs, runs.due_at, now), retry_at)
 
 
 def _corrected(schedule: Schedule, runs: Runs, planned: int, now: int) -> int:

@@ -163,3 +163,9 @@ def test_a_schedule_that_was_set_by_a_clock_that_was_ahead_runs_once_in_each_int
             runs = schedules.after_backup(schedule, runs, ended(result, now))
     assert starts == (list(range(72)) if result is Result.FAILED else [0, 2, 26, 50])
     assert is_overdue(schedule, runs, 15 * DAY)
+
+
+def test_a_run_that_failed_by_a_clock_that_was_ahead_brings_no_backup_forward() -> None:
+    runs = schedules.after_backup(DAILY, FIRST, ended(Result.SUCCEEDED, DAILY.first_at))
+    runs = schedules.after_backup(DAILY, runs, ended(Result.FAILED, 1000 * DAY))
+    assert schedules.next_backup_at(DAILY, runs, DAILY.first_at + HOUR) == DAILY.first_at + DAY
