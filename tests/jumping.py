@@ -54,9 +54,10 @@ class Site:
         await self.work()
 
     async def boot(self, error_ms: int = 0, *, off_ms: int = 0) -> None:
-        self.clock.date += off_ms
+        self.clock.date += off_ms + error_ms - self.error_ms
+        self.error_ms = error_ms
         self.registry.restart_clock()
-        await self.jump(error_ms)
+        await self.work()
 
     async def run(self, running_ms: int) -> None:
         self.clock.advance(running_ms)

@@ -108,7 +108,7 @@ def failure_of(error: BaseException) -> Failure | None:
         case Rejected(reason=Reason.TOKEN_INVALID):
             message = "the join token was refused: it was used before, has expired, or belongs to another cluster"
             return Failure(message, "print a new one on a member: mys3d token", Exit.DENIED)
-        case Rejected(reason=Reason.CLOCK_WRONG, detail=detail):
+        case Rejected(reason=Reason.CLOCK_WRONG, detail=detail) if not message_of(error).is_a("registry.clock-behind"):
             return Failure(detail, "set the wrong clock, best by NTP, and join again: the token is good", Exit.REFUSED)
         case Rejected(reason=Reason.NO_SUCH_MEMBER) if message_of(error).is_a("start.left"):
             return Failure(message_of(error), code=Exit.DENIED)  # with this code, systemd does not start it again

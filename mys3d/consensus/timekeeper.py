@@ -7,6 +7,7 @@ Source: docs/decisions/0127.
 
 from typing import Final
 
+from mys3d import limits
 from mys3d.model.cluster_time import Offset, Reading, is_gap
 from mys3d.model.names import Instant, NodeId
 from mys3d.ports import Clock
@@ -20,6 +21,7 @@ class Timekeeper:
     def __init__(self, node: NodeId, clock: Clock) -> None:
         self._node: Final = node
         self._clock: Final = clock
+        self._began: Final = clock.now(), 1000 * clock.monotonic()
         self._origin_ms: float | None = None  # the counted time at which the monotonic clock was 0; None: no time yet
         self._committed_offset_ms = 0
         self._confirmations_count = 0
@@ -57,7 +59,17 @@ class Timekeeper:
             if not everyone or earlier - {self._node}:
                 return reading.wall, None
             self._is_known_to_all = not earlier
-        return reading.wall, Offset(reading.offset_ms, self._confirmations_count)
+        return reading.wall, Offset(reading.offset_ms, self._confirmations_count, self._early_since(reading))
+
+    def _early_since(self, reading: Reading) -> int:
+        """A machine without a clock battery begins with an old date, or with that of its shutdown, until it is set."""
+        if reading.offset_ms <= 0:
+            return reading.counted if reading.offset_ms else 0
+        wall, monotonic_ms = self._began
+        running_ms = int(1000 * self._clock.monotonic() - monotonic_ms)
+        was_believed = not is_gap(wall + running_ms - reading.counted)
+        is_soon = running_ms <= limits.clock_set_after_ms_max
+        return min(wall, reading.counted - running_ms) if was_believed and is_soon else 0
 
     def _counted(self) -> Instant | None:
         return None if self._origin_ms is None else Instant(int(self._origin_ms + 1000 * self._clock.monotonic()))

@@ -99,5 +99,8 @@ class Timekeeping:
 
 
 def _expired_in_future(key: Credential, now: int, latest: int) -> bool:
-    is_from_future = key.created_at > now + limits.clock_gap_ms_max
-    return is_from_future and key.expires_at is not None and key.created_at <= key.expires_at <= latest
+    """An idle cluster commits no time, so a key whose whole life is shorter than the error may have expired too."""
+    ahead_ms = key.created_at - now
+    if key.expires_at is None or ahead_ms <= limits.clock_gap_ms_max:
+        return False
+    return key.created_at <= key.expires_at <= max(latest, key.created_at + ahead_ms)

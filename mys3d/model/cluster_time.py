@@ -8,6 +8,9 @@ Invariant: what ends goes by the earlier of the two, and what begins by the late
 Source: docs/decisions/0127.
 """
 
+from collections.abc import Sequence
+from typing import NamedTuple
+
 import msgspec
 
 from mys3d import limits
@@ -41,6 +44,22 @@ class Offset(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     ms: int  # as `Reading.offset_ms`
     confirmations_count: int  # that the proposer knew: a later confirmation has replaced the time that it counted from
+    early_since: int = 0  # dates from this one on may lack the time that the machines were off; 0: none
+
+
+class Correction(NamedTuple):
+    """What was dated from `first` to `last` happened up to `step_ms` later: the clock was set forward afterwards."""
+
+    first: int
+    last: int
+    step_ms: int
+
+
+def time_for(date: int, trusted: Instant, corrections: Sequence[Correction]) -> Instant:
+    """The time by which something with this date ends, so that it is not older than it is."""
+    if not corrections:
+        return trusted
+    return Instant(trusted - max((each.step_ms for each in corrections if each.first <= date <= each.last), default=0))
 
 
 def is_gap(difference_ms: float) -> bool:

@@ -1,7 +1,7 @@
 """Which runs of a series are outdated when the newest few are kept: backups, or the snapshots of a period.
 
 Invariant: nothing goes for the sake of a run that is dated before it, and jumps of the clock do not make a series
-rotate faster than its schedule. A run that such a jump caused is kept like any other, but does not count.
+rotate faster than its schedule. A run that such a jump caused does not count, and replaces only its like.
 """
 
 from collections.abc import Sequence
@@ -35,7 +35,12 @@ def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
 def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: int) -> list[int]:
     """The positions of those runs, oldest first, that may go. `now`: the date of the present run."""
     counts = on_schedule(runs, period_ms)
-    kept = [position for position, run in enumerate(runs) if counts[position] and run.date <= now][-kept_count:]
-    if len(kept) < kept_count:
-        return []
-    return [position for position in range(kept[0]) if runs[position].date <= now]
+    past = [position for position, run in enumerate(runs) if run.date <= now]
+    kept = {*past[-kept_count:], *[position for position in past if counts[position]][-kept_count:]}
+    return [position for position in past if position not in kept]
+
+
+def oldest_extra(runs: Sequence[Dates], period_ms: int, now: int) -> list[int]:
+    """The position of the run that can be missed most easily when there is no room: one that does not count."""
+    counts = on_schedule(runs, period_ms)
+    return [position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now][:1]

@@ -297,8 +297,6 @@ async def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
     Raises S3Error InvalidArgument, InvalidRequest, AccessDenied.
     """
     mode, until, hold = request.lock_mode, request.lock_until, request.legal_hold
-    if mode is None and bucket.lock is not None and bucket.lock.mode is not None:
-        _check_time(call, Instant(call.services.ports.clock.now() + limits.clock_late_lock_ms_max))
     if mode is None and until is None and hold is None:
         return None
     if bucket.lock is None:
@@ -324,25 +322,16 @@ async def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
 
 
 def _moment(call: Call, text: str) -> Instant:
-    """When a retention ends. Raises S3Error InvalidArgument, MalformedXML."""
+    """When a retention ends. Raises S3Error InvalidArgument, MalformedXML, ServiceUnavailable."""
     found = dates.parse_date(text)
     if found is None:
         raise S3Error("MalformedXML")
     if found <= call.services.ports.clock.now():
         raise _invalid("RetainUntilDate", text, Message("s3.retention-in-past"))
-    _check_time(call, found)
-    return found
-
-
-def _check_time(call: Call, latest: Instant) -> None:
-    """Refuse a retention if the cluster has counted past `latest`. Raises S3Error ServiceUnavailable.
-
-    Either this clock is wrong or an earlier one was. A given date could then be void, and a period would last too long.
-    """
-    ports = call.services.ports
-    committed = entries.clock(ports.registry.view()).reading
-    if committed.counted >= latest and is_gap(committed.counted - ports.clock.now()):
+    counted = entries.clock(call.services.ports.registry.view()).reading.counted
+    if found <= counted and is_gap(counted - call.services.ports.clock.now()):  # by that time the lock would be void
         raise S3Error("ServiceUnavailable", Message("clock.retention-refused"))
+    return found
 
 
 def _invalid(name: str, value: str, message: str | Message) -> S3Error:

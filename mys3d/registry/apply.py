@@ -89,6 +89,8 @@ def fault_of(proposal: Proposal, index: LogIndex) -> str:
         return f"time {proposal.time}"
     if proposal.offset is not None and not 0 <= proposal.time - proposal.offset.ms < faults.NUMBER_STOP:
         return f"time {proposal.time - proposal.offset.ms}"
+    if proposal.offset is not None and not 0 <= proposal.offset.early_since < faults.NUMBER_STOP:
+        return f"time {proposal.offset.early_since}"
     return proposal.command.fault()
 
 
@@ -99,12 +101,14 @@ def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) 
     if index > proposal.expires_at:
         return Rejected(Reason.EXPIRED, f"at {proposal.expires_at}, applied at {index}")
     row, reading = clock.advance(tx, proposal.time, proposal.offset)
-    at = Moment(index, row.time, effects, proposal.requester, False, reading, row.latest)
+    at = Moment(index, row.time, effects, proposal.requester, False, reading, row.latest, row.corrections)
     attempt = Attempt(tx)
     refusal = None if proposal.fence is None else proposal.fence.refusal(tx)
     outcome = refusal or proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
         outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(attempt) or outcome
+    if effects.default_locks and isinstance(outcome, Applied):
+        outcome = clock.refusal_of_default_locks(at) or outcome
     if isinstance(outcome, Applied):
         attempt.commit()
         if attempt.deleted:

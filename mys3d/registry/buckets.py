@@ -17,7 +17,7 @@ from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
 from mys3d.model.changes import Stream
 from mys3d.model.cors import CorsRule
 from mys3d.model.locks import Lock, LockRules
-from mys3d.model.names import BucketId, BucketName, Instant, UserId
+from mys3d.model.names import BucketId, BucketName, UserId
 from mys3d.registry import counters, deleted_buckets, faults, keys, members, users
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, BucketMade, Moment, Outcome
@@ -139,15 +139,16 @@ def streams(reader: Reader, bucket_id: BucketId) -> tuple[Stream, ...]:
     return tuple(STREAMS[kind] for kind in heeded if kind in STREAMS) if heeded else ()
 
 
-def lock_of_new(reader: Reader, bucket_id: BucketId, wanted: Lock | None, now: Instant) -> Lock | None:
+def lock_of_new(reader: Reader, bucket_id: BucketId, wanted: Lock | None, at: Moment) -> Lock | None:
     """What keeps a new version: the lock that its request wanted, completed by that of its bucket."""
     row = reader.get(keys.bucket_name(bucket_id))
     rules = None if row is None else _bucket_name(row).lock
     if rules is None or (wanted is not None and wanted.mode is not None):
         return wanted
-    usual = rules.lock_at(now)
+    usual = rules.lock_at(at.now)
     if usual is None:
         return wanted
+    at.effects.default_locks.append(bucket_id)
     return msgspec.structs.replace(usual, is_held=unset_hold(reader) if wanted is None else wanted.is_held)
 
 

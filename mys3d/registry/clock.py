@@ -10,10 +10,9 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.cluster_time import Offset, Reading, is_gap
+from mys3d.model.cluster_time import Correction, Offset, Reading, is_gap
 from mys3d.model.names import Instant
 from mys3d.registry import cluster, entries, faults, members, snapshot_locks
-from mys3d.registry.codec import FORMAT
 from mys3d.registry.entries import NowRow
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Transaction
@@ -32,7 +31,17 @@ def advance(tx: Transaction, time: Instant, offset: Offset | None) -> tuple[NowR
     date = reading.date
     if date < before.time and not is_gap(date - before.time):  # a late proposal does not turn dates back
         date = before.time
-    return _move(tx, before, reading, date, before.confirmations_count), reading
+    early = before.early if reading.offset_ms else None
+    if offset.early_since and reading.offset_ms:
+        early = min(offset.early_since, early[0] if early else reading.counted), reading.counted
+    return _move(tx, before, replace(before, early=early), reading, date), reading
+
+
+def refusal_of_default_locks(at: Moment) -> Rejected | None:
+    """CLOCK_WRONG if the retention would last much too long, should the clock be right and the counted time wrong."""
+    if at.now - at.trusted > limits.clock_late_lock_ms_max and at.reading is not None and at.reading.offset_ms < 0:
+        return Rejected(Reason.CLOCK_WRONG, "the clock is behind the counted time: correct or confirm the clock")
+    return None
 
 
 class ConfirmTime(msgspec.Struct, frozen=True, array_like=True, tag="confirm-time"):
@@ -54,21 +63,33 @@ class ConfirmTime(msgspec.Struct, frozen=True, array_like=True, tag="confirm-tim
             return Rejected(Reason.PRECONDITION_FAILED, "the time has changed since it was read")
         wall = at.reading.wall
         if before.offset_ms:
-            _move(tx, before, Reading(wall, wall), wall, before.confirmations_count + 1)
+            count, corrections = before.confirmations_count + 1, _corrected(before, wall)
+            after = replace(before, confirmations_count=count, early=None, corrections=corrections)
+            _move(tx, before, after, Reading(wall, wall), wall)
         return Applied(at.index)
 
 
-def _move(tx: Transaction, before: NowRow, reading: Reading, date: Instant, confirmations_count: int) -> NowRow:
+def _corrected(row: NowRow, wall: Instant) -> tuple[Correction, ...]:
+    """The corrections once `wall` is known to be right. None of them moves a date beyond it."""
+    step_ms = wall - row.reading.counted
+    every = [*row.corrections, *([Correction(*row.early, step_ms)] if row.early else [])]
+    every = [each._replace(step_ms=min(each.step_ms, wall - each.first)) for each in every]
+    every = [each for each in every if each.step_ms > 0]
+    if len(every) > limits.clock_corrections_max:
+        one, other = every[:2]
+        merged = min(one.first, other.first), max(one.last, other.last), max(one.step_ms, other.step_ms)
+        every[:2] = [Correction(*merged)]
+    return tuple(every)
+
+
+def _move(tx: Transaction, before: NowRow, after: NowRow, reading: Reading, date: Instant) -> NowRow:
+    """Store `after` with these times."""
     latest = max(before.latest, before.time)
-    after = NowRow(
-        FORMAT,
-        date,
+    counted, latest = (
         Instant(0 if reading.counted == date else reading.counted),
-        reading.offset_ms,
         Instant(latest if latest > date else 0),
-        confirmations_count,
-        before.has_pending_locks,
     )
+    after = replace(after, time=date, counted=counted, offset_ms=reading.offset_ms, latest=latest)
     if date < before.time:
         _forget_the_future(tx, date)
     if before.has_pending_locks and (not after.offset_ms or is_gap(after.offset_ms - before.offset_ms)):

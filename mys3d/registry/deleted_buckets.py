@@ -88,7 +88,7 @@ class PurgeBucket(msgspec.Struct, frozen=True, array_like=True, tag="purgeb"):
             return Rejected(Reason.NOT_IN_TRASH, f"bucket {self.bucket}")
         if has_trash(tx, self.bucket):
             return Rejected(Reason.BUCKET_NOT_EMPTY, found.bucket.name)
-        if self.only_due and at.trusted < found.expires_at:
+        if self.only_due and at.time_for(found.deleted_at) < found.expires_at:
             return Rejected(Reason.STILL_NEEDED, f"{found.bucket.name} is kept until {found.expires_at}")
         take(tx, self.bucket)
         counters.drop(tx, self.bucket)

@@ -14,7 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.cluster_time import Reading
+from mys3d.model.cluster_time import Correction, Reading
 from mys3d.model.names import Instant, LogIndex, OperationId, Term
 from mys3d.registry import keys, members
 from mys3d.registry.codec import FORMAT, RowDamaged, decoder, encode
@@ -45,6 +45,8 @@ class NowRow(msgspec.Struct, frozen=True, array_like=True):
     latest: Instant = Instant(0)  # the latest date that was ever given; 0: it is `time`
     confirmations_count: int = 0
     has_pending_locks: bool = False  # some snapshot may have a `pending_lock_ms`
+    early: tuple[int, int] | None = None  # the first and last date that the next confirmation may prove too early
+    corrections: tuple[Correction, ...] = ()
 
     @property
     def reading(self) -> Reading:

@@ -167,7 +167,7 @@ def _refusal_of_removal(
     tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, claim: Claim, version: Version | None
 ) -> Rejected | None:
     """The source has ended the governance retention or legal hold of a version that it no longer has."""
-    if version is not None and is_in_compliance(version.lock, at.trusted):
+    if version is not None and is_in_compliance(version.lock, at.time_for(version.arrived_at)):
         return Rejected(Reason.LOCKED, "its compliance retention has not ended")
     return _refusal_of_change(tx, bucket, key, claim, version)
 
@@ -266,7 +266,7 @@ class UpdateImported(msgspec.Struct, frozen=True, array_like=True, tag="import-u
             return refusal or _CHANGED
         if self.lock is not None and not _is_lockable(tx, bucket):
             return Rejected(Reason.NOT_LOCKABLE)
-        if not (before.lock or Lock()).may_become(self.lock or Lock(), at.trusted, bypasses=True):
+        if not (before.lock or Lock()).may_become(self.lock or Lock(), at.time_for(before.arrived_at), bypasses=True):
             return Rejected(Reason.LOCKED, "its compliance retention has not ended")
         content = replace(self.content, storage_class=before.content.storage_class)
         after = replace(before, content=content, lock=self.lock)

@@ -6,6 +6,7 @@ Source: S3 User Guide, "Expiring objects", "How S3 Lifecycle interacts with othe
 """
 
 import enum
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -16,10 +17,23 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import What
+from mys3d.model.cluster_time import time_for
 from mys3d.model.lifecycle import Action, Lifecycle, Rule, Standing, precedence
 from mys3d.model.names import NULL_VERSION, BucketId, Instant, ObjectKey, UploadId, VersionId
 from mys3d.model.objects import Version
-from mys3d.registry import bodies, buckets, cluster, faults, imports, keys, replica_status, snapshots, uploads, versions
+from mys3d.registry import (
+    bodies,
+    buckets,
+    cluster,
+    entries,
+    faults,
+    imports,
+    keys,
+    replica_status,
+    snapshots,
+    uploads,
+    versions,
+)
 from mys3d.registry.documents import Document
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -113,7 +127,7 @@ class Judge:
         self.rules: Final = lifecycle.rules
         self._reader: Final = reader
         self._lifecycle: Final = lifecycle
-        self._now: Final = now
+        self._time_for: Final = partial(time_for, trusted=now, corrections=entries.clock(reader).corrections)
         self._day_ms: Final = cluster.settings(reader).day_ms
         kept = (action.kept_count or 0 for rule in self.rules for action in rule.noncurrent)
         self._newer_max: Final = 1 + max(kept, default=0)  # no rule counts further
@@ -137,17 +151,21 @@ class Judge:
         """What a rule does to a version now. None: nothing."""
         if not rule.matches(key, version):
             return None
-        due = self._lifecycle.due(rule, version, standing, self._now, self._day_ms)
+        due = self._lifecycle.due(rule, version, standing, self._time_for(standing.since), self._day_ms)
         if not due or replica_status.is_pending(self._reader, self.bucket.id, key, version):
             return None
         # A locked version that is current only gets a marker on top: its bucket always keeps versions.
-        if standing.newer_count and version.lock is not None and version.lock.forbids(self._now):
+        if (
+            standing.newer_count
+            and version.lock is not None
+            and version.lock.forbids(self._time_for(version.arrived_at))
+        ):
             due = [action for action in due if action.storage_class]
         return max(due, key=precedence, default=None)
 
     def aborts(self, rule: Rule, key: ObjectKey, begun_at: Instant) -> bool:
         due_at = rule.aborts_at(key, begun_at, self._day_ms)
-        return due_at is not None and due_at <= self._now
+        return due_at is not None and due_at <= self._time_for(begun_at)
 
 
 def below(successor: Version, version: Version, newer_count: int) -> Standing:

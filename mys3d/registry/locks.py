@@ -69,7 +69,7 @@ class LockVersion(msgspec.Struct, frozen=True, array_like=True, tag="lockv"):
         before = found.lock or Lock(is_held=buckets.unset_hold(tx))
         after = before
         if self.retention is not None:
-            if not before.may_become(self.retention, at.trusted, bypasses=self.bypasses):
+            if not before.may_become(self.retention, at.time_for(found.arrived_at), bypasses=self.bypasses):
                 return Rejected(Reason.LOCKED, f"until {before.until}")
             after = msgspec.structs.replace(after, mode=self.retention.mode, until=self.retention.until)
         if self.is_held is not None:

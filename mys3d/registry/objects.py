@@ -132,7 +132,7 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
             content=self.content,
             checksums=self.checksums,
             acl=acl,
-            lock=buckets.lock_of_new(tx, self.bucket, self.lock, at.now),
+            lock=buckets.lock_of_new(tx, self.bucket, self.lock, at),
             sealing=self.sealing,
             original_length=self.original_length,
         )
@@ -194,7 +194,7 @@ class CopyObject(msgspec.Struct, frozen=True, array_like=True, tag="cp"):
             content=source.content if self.content is None else self.content,
             checksums=source.checksums if self.checksums is None else self.checksums,
             acl=acl,
-            lock=buckets.lock_of_new(tx, self.bucket, self.lock, at.now),
+            lock=buckets.lock_of_new(tx, self.bucket, self.lock, at),
             history=None,
         )
         if self.source_bucket == self.bucket:
@@ -231,7 +231,7 @@ class RenameObject(msgspec.Struct, frozen=True, array_like=True, tag="mv"):
         if (None if before is None else before.id) != self.replaced:
             return Rejected(Reason.SOURCE_CHANGED, f"version {self.replaced} is not the one to be replaced")
         assert source.body is not None, "a marker is never visible"
-        lock = _lock_of_renamed(tx, self.bucket, source.lock, at.now)
+        lock = _lock_of_renamed(tx, self.bucket, source.lock, at)
         if isinstance(lock, Rejected):
             return lock
         bodies.share(tx, source.body)
@@ -384,16 +384,16 @@ def _source(tx: Transaction, command: CopyObject) -> Version | None:
     return live if live is not None and live.id == command.source_version else None
 
 
-def _lock_of_renamed(tx: Transaction, bucket: BucketId, own: Lock | None, now: Instant) -> Lock | Rejected | None:
+def _lock_of_renamed(tx: Transaction, bucket: BucketId, own: Lock | None, at: Moment) -> Lock | Rejected | None:
     """The stricter mode and the later date of an object's own retention and its bucket's default.
 
     Refused where that would turn a governance retention into compliance for longer than the default: no one could ever
     undo that, and no one has asked for it.
     """
-    usual = buckets.lock_of_new(tx, bucket, None, now)
+    usual = buckets.lock_of_new(tx, bucket, None, at)
     if usual is None or members.lowest_level(tx) < members.LOCKS_OF_RENAMES:
         return own
-    if own is None or not own.is_retained(now):
+    if own is None or not own.is_retained(at.trusted):
         return Lock(usual.mode, usual.until, usual.is_held if own is None else own.is_held)
     if (own.mode, usual.mode) == (Mode.GOVERNANCE, Mode.COMPLIANCE) and own.until > usual.until:
         why = "its governance retention outlasts the bucket's compliance default: copy it with the lock that you want"
@@ -424,7 +424,11 @@ def _remove(
     if wanted.version is None:
         return versions.remove_visible(tx, at, bucket, key, versioning, room)
     found = versions.find(tx, bucket, key, wanted.version)
-    if found is not None and found.lock is not None and found.lock.forbids(at.trusted, bypasses=wanted.bypasses):
+    if (
+        found is not None
+        and found.lock is not None
+        and found.lock.forbids(at.time_for(found.arrived_at), bypasses=wanted.bypasses)
+    ):
         return VersionRemoved(key, existed=True, version=wanted.version, reason=Reason.LOCKED, detail="it is locked")
     return versions.remove_version(tx, at, bucket, key, wanted.version, room)
 

@@ -10,7 +10,7 @@ import msgspec
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef
 from mys3d.model.changes import Happened, Requester
-from mys3d.model.cluster_time import Reading
+from mys3d.model.cluster_time import Correction, Reading, time_for
 from mys3d.model.digest import Digest
 from mys3d.model.names import BodyId, BucketId, Instant, LogIndex, ObjectKey, UploadId, VersionId
 
@@ -34,6 +34,7 @@ class Effects(msgspec.Struct, frozen=True):
     # In buckets with snapshots: each key whose live row it wrote, silently too, with the newest snapshot.
     since_snapshot: list[tuple[BucketId, int, ObjectKey]] = []
     swept: list[tuple[BucketId, Sequence[int]]] = []  # a bucket that has lost snapshots, with the ids of the others
+    default_locks: list[BucketId] = []  # buckets whose default retention it gave to a version
 
 
 class Moment(msgspec.Struct, frozen=True):
@@ -46,11 +47,16 @@ class Moment(msgspec.Struct, frozen=True):
     is_silent: bool = False  # its changes of objects cause no events
     reading: Reading | None = None  # None: below level 5, where `now` is the only time
     latest: Instant = Instant(0)  # the latest date that was ever given; 0: it is `now`
+    corrections: tuple[Correction, ...] = ()
 
     @property
     def trusted(self) -> Instant:
         """Locks end and data expires by this time."""
         return self.now if self.reading is None else self.reading.trusted
+
+    def time_for(self, date: int) -> Instant:
+        """As `trusted`, for something whose duration began at this date."""
+        return time_for(date, self.trusted, self.corrections)
 
     @property
     def counted(self) -> Instant:

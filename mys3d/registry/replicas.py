@@ -150,7 +150,7 @@ class EditReplica(msgspec.Struct, frozen=True, array_like=True, tag="edit-replic
         if found is None or found.is_marker:
             return Applied(at.index)
         before = found.lock or Lock(is_held=False if bucket.lock is None else buckets.unset_hold(tx))
-        lock = self._merged_lock(found, before, at.trusted)
+        lock = self._merged_lock(found, before, at.time_for(found.arrived_at))
         if isinstance(lock, Rejected):
             return lock
         after = _with_edits(found, Edits(*map(max, astuple(found.edits), astuple(self.edits))))

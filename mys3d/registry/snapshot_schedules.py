@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.config.local_time import ZONE_NAME
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, Instant
-from mys3d.model.rotation import Dates, outdated
+from mys3d.model.rotation import Dates, oldest_extra, outdated
 from mys3d.model.snapshot_schedules import HOUR_MS, Locks, Period, Retention, ScheduleSettings, SnapshotSchedule
 from mys3d.model.snapshots import fault_of_lock
 from mys3d.registry import buckets, faults, keys, mass_changes, snapshot_locks, snapshots
@@ -162,7 +162,7 @@ class ApplyPendingSchedule(msgspec.Struct, frozen=True, array_like=True, tag="sn
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         pending = pending_of(tx, self.bucket)
-        if pending is None or at.trusted < pending.due_at:
+        if pending is None or at.time_for(pending.asked_at) < pending.due_at:
             return Applied(at.index)
         tx.delete(keys.pending_schedule(self.bucket))
         return _set(tx, at, self.bucket, pending.settings)
@@ -243,7 +243,10 @@ def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period
     own = [snapshot for snapshot in present if snapshot.schedule == period]
     needed = (*snapshots.in_use(tx, bucket), *(each.id for each in mass_changes.held(tx, bucket, present)))
     dates = [Dates(each.created_at, each.counted_at) for each in own]
-    old = (own[position] for position in outdated(dates, kept_count, period.hours * HOUR_MS, at.now))
+    positions = outdated(dates, kept_count, period.hours * HOUR_MS, at.now)
+    if not positions and len(present) >= limits.snapshots_max - len(Period):  # the next ones must find room
+        positions = oldest_extra(dates, period.hours * HOUR_MS, at.now)
+    old = (own[position] for position in positions)
     if expired := [each for each in old if each.id not in needed and each.locked_until <= at.trusted]:
         snapshots.delete(tx, bucket, expired)
 

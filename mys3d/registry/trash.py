@@ -178,7 +178,7 @@ class PurgeObjects(msgspec.Struct, frozen=True, array_like=True, tag="purge"):
         room = bodies.Room(len(self.items), limits.version_rows_max)
         for item in self.items:
             kept = find(tx, item)
-            if kept is not None and (kept.expires_at <= at.trusted or not self.only_due):
+            if kept is not None and (kept.expires_at <= at.time_for(kept.deleted_at) or not self.only_due):
                 take(tx, item, kept)
                 room.forget(tx, at, kept.version)
         return Applied(at.index)

@@ -278,7 +278,7 @@ class CompleteUpload(msgspec.Struct, frozen=True, array_like=True, tag="complete
             content=found.content,
             checksums=self.checksums,
             acl=acl,
-            lock=buckets.lock_of_new(tx, self.bucket, found.lock, at.now),
+            lock=buckets.lock_of_new(tx, self.bucket, found.lock, at),
             sealing=None if found.sealing is None else msgspec.structs.replace(found.sealing, length=self.length),
             original_length=self.length if self.has_lengths else None,
         )

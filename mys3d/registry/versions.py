@@ -170,7 +170,7 @@ def _in_order(at: Moment, version: Version, below: Version | None) -> Version:
 def revived(tx: Transaction, at: Moment, bucket: BucketId, old: Version) -> Version:
     """A former version as a new write, for `create`. It is private if its grants are public and those are blocked."""
     acl = buckets.list_of_new(tx, bucket, old.acl)
-    acl, lock = None if isinstance(acl, Rejected) else acl, buckets.lock_of_new(tx, bucket, None, at.now)
+    acl, lock = None if isinstance(acl, Rejected) else acl, buckets.lock_of_new(tx, bucket, None, at)
     new = replace(old, id=VersionId(at.index), is_null=True, modified_at=at.now, renamed_at=None, history=None)
     return replace(new, acl=acl, lock=lock)
 

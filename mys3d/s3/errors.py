@@ -218,7 +218,7 @@ _CODES: Final[Mapping[Reason, str]] = {
     Reason.ACCESS_KEY_EXISTS: "OperationAborted",
     Reason.MEMBER_EXISTS: "OperationAborted",
     Reason.NAME_TAKEN: "OperationAborted",
-    Reason.CLOCK_WRONG: "OperationAborted",
+    Reason.CLOCK_WRONG: "ServiceUnavailable",
     Reason.LOCKED: "AccessDenied",
     # The caller was deleted, or the block set, just now.
     Reason.NO_SUCH_USER: "AccessDenied",
@@ -270,6 +270,8 @@ def refusal_error(refusal: Rejected) -> S3Error:
     """Return a refusal of the registry as an error of S3."""
     if refusal.reason is Reason.QUOTA_EXCEEDED:
         return quota_error(message_of(refusal))
+    if refusal.reason is Reason.CLOCK_WRONG:
+        return S3Error("ServiceUnavailable", Message("clock.retention-refused"))
     fields = {"Condition": refusal.detail} if refusal.reason in _OF_CONDITIONS else {}
     return error_of(refusal.reason, **fields)
 

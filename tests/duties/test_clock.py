@@ -1,5 +1,6 @@
 """The doubt about the time ends with a proof, and an idle node stays idle."""
 
+import pytest
 import trio
 
 from mys3d import limits
@@ -41,15 +42,16 @@ async def test_a_planned_stop_of_an_idle_node_leaves_no_gap(site):
     assert site.registry.time().offset_ms == 0
 
 
-async def test_the_way_back_revives_no_key_or_session_that_expired_while_the_time_was_ahead(site):
+@pytest.mark.parametrize("act", ["push_ahead", "boot"])
+async def test_the_way_back_revives_no_key_or_session_that_expired_while_the_time_was_ahead(site, act):
     sealed = queries.credential(site.registry.view(), "ANN").sealed_secret
     await site.registry.propose(ChangeKey("BOB", expires_at=Instant(site.clock.now() + 30 * DAY)))
-    await site.push_ahead(3 * YEAR)
+    await getattr(site, act)(3 * YEAR)
     now = site.clock.now()
     await site.registry.propose(CreateKey("BRIEF", sealed, "a" * 64, expires_at=Instant(now + HOUR)))
     session = with_session(site.client, issued_at=now, ends_at=now + HOUR)
     assert (await session("GET", "/")).status == 200
-    await site.run(2 * HOUR)
+    site.clock.advance(2 * HOUR)
     await site.synchronize()
     brief, bob = (queries.credential(site.registry.view(), name) for name in ("BRIEF", "BOB"))
     assert brief.expires_at <= site.clock.now() < bob.expires_at

@@ -4,10 +4,10 @@ import pytest
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.cluster_time import Offset
+from mys3d.model.cluster_time import Offset, time_for
 from mys3d.model.locks import LockRules, Mode
 from mys3d.objects.proposals import commit_time
-from mys3d.registry import counters, entries, listing, members, queries, snapshots
+from mys3d.registry import counters, entries, listing, members, queries, snapshots, trash
 from mys3d.registry.codec import FORMAT, encode
 from mys3d.registry.commands import (
     BumpGcEpoch,
@@ -21,9 +21,11 @@ from mys3d.registry.commands import (
     SetProtectedSchedule,
     SetSnapshotSchedule,
     SetTrash,
+    SweepSnapshots,
     encode_proposal,
 )
-from tests.aging import EXPIRY, document
+from mys3d.registry.snapshot_schedules import pending_of
+from tests.aging import EXPIRY, document, el
 from tests.jumping import DAY, HOUR, YEAR, site  # noqa: F401 # a fixture
 from tests.operations.conftest import NOW
 
@@ -135,6 +137,64 @@ async def test_what_is_written_while_the_clock_is_behind_is_not_old_after_the_co
     assert [(each.is_marker, each.modified_at) for each in versions_of(site)] == [(False, NOW)]
 
 
+@pytest.mark.parametrize("behind_ms", [0, HOUR], ids=["the time of the shutdown", "an earlier time"])
+@pytest.mark.parametrize("boots_again", [False, True])
+async def test_what_was_dated_before_the_clock_was_set_forward_has_its_whole_time(site, behind_ms, boots_again):
+    """The machine was off for ten days, and has no clock battery."""
+    await site.client("PUT", "/plain")
+    plain = queries.bucket(site.registry.view(), "plain").id
+    counts = SetSnapshotSchedule(plain, weekly=1)
+    await site.registry.propose(SetTrash(plain, 7))
+    await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=7)))
+    await site.client("PUT", "/plain?lifecycle", document(el("Expiration", Days=7)))
+    await site.client("PUT", "/plain/deleted", b"x")
+    await site.registry.propose(SetProtectedSchedule(counts, (None, None, 7 * DAY // 1000), alarm_percent=0))
+    old = await site.put("old")
+    await site.run(HOUR)
+    await site.boot(-10 * DAY - behind_ms, off_ms=10 * DAY)
+    await site.client("DELETE", "/plain/deleted")
+    await site.client("PUT", "/plain/new", b"x")
+    await site.registry.propose(SetSnapshotSchedule(plain, weekly=0, may_lower=True))
+    stored = await site.put("k")
+    if boots_again:
+        await site.jump(0)
+        await commit_time(site.ports)
+        await site.boot()
+    await site.synchronize()
+    assert await site.deletes("old", old)
+    for running_ms, is_kept in ((7 * DAY - 2000, True), (DAY + 4000, False)):
+        await site.run(running_ms)
+        view = site.registry.view()
+        kept = queries.live(view, plain, "new"), trash.newest(view, plain, "deleted"), pending_of(view, plain)
+        assert [*(each is not None for each in kept), not await site.deletes("k", stored)] == [is_kept] * 4
+
+
+async def test_corrections_are_bounded_and_none_gets_smaller(site):
+    await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=365)))
+    await site.boot(-30 * DAY - HOUR, off_ms=30 * DAY)
+    date = site.registry.time().date
+    for _ in range(2 * limits.clock_corrections_max):
+        await site.put("k")
+        await site.synchronize()
+        await site.boot(-DAY - HOUR, off_ms=DAY)
+    corrections = entries.clock(site.registry.view()).corrections
+    assert (len(corrections), time_for(date, 0, corrections)) == (limits.clock_corrections_max, -30 * DAY)
+
+
+@pytest.mark.parametrize("daily", [3, 20])
+async def test_a_machine_that_runs_two_hours_a_day_without_a_time_source_goes_on_taking_snapshots(
+    site, monkeypatch, daily
+):
+    monkeypatch.setattr(limits, "snapshots_max", 24)
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, daily=daily))
+    for _ in range(80):
+        await site.run(2 * HOUR)
+        await site.boot(off_ms=22 * HOUR)
+        await site.registry.propose(SweepSnapshots(site.bucket))
+    assert site.snapshots()[-1] == "daily-2016-01-09"
+    assert len(site.snapshots()) <= 2 * daily
+
+
 @pytest.mark.parametrize("error_ms", [3 * YEAR, 8 * DAY, -400 * DAY])
 async def test_boots_with_wrong_clocks_rotate_no_snapshot_out(site, error_ms):
     await site.registry.propose(SetSnapshotSchedule(site.bucket, hourly=2, weekly=1))
@@ -165,10 +225,12 @@ async def test_a_snapshot_is_not_rotated_out_for_one_that_is_dated_before_it(sit
 
 
 async def test_a_retention_is_refused_while_it_is_unknown_which_time_is_right(site):
+    await site.put("k")
     await site.push_ahead(3 * YEAR)
     await site.boot()
     await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=2)))
-    for answer in (await site.put("given", 90 * DAY), await site.put("usual")):
+    renamed = await site.client("PUT", "/vault/away?renameObject", headers={"x-amz-rename-source": "k"})
+    for answer in (await site.put("given", 90 * DAY), await site.put("usual"), renamed):
         assert (answer.status, b"correct or confirm the clock" in answer.body) == (503, True)
     assert (await site.put("beyond both times", 4 * YEAR)).status == 200
 

@@ -12,11 +12,12 @@ from typing import Final
 from mys3d import limits
 from mys3d.config.local_time import offset_ms
 from mys3d.duties.duty import NEVER, Duty, on_commands
+from mys3d.model.cluster_time import time_for
 from mys3d.model.names import BucketId, Instant
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.snapshot_schedules import HOUR_MS, SnapshotSchedule
 from mys3d.ports import Ports
-from mys3d.registry import buckets
+from mys3d.registry import buckets, entries
 from mys3d.registry.commands import (
     ApplyPendingSchedule,
     SetProtectedSchedule,
@@ -73,7 +74,8 @@ class SnapshotSchedules:
     async def _take(self, bucket: BucketId, schedule: SnapshotSchedule) -> bool:
         """False: a snapshot is still due."""
         registry, now = self._ports.registry, self._now()
-        if (pending := pending_of(registry.view(), bucket)) is not None and pending.due_at <= registry.time().trusted:
+        pending, corrections = pending_of(registry.view(), bucket), entries.clock(registry.view()).corrections
+        if pending is not None and pending.due_at <= time_for(pending.asked_at, registry.time().trusted, corrections):
             await registry.propose(ApplyPendingSchedule(bucket))
             return False
         offset = offset_ms(now, schedule.time_zone)

@@ -13,9 +13,10 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import Duty
 from mys3d.duties.window import Timing, must_wait
+from mys3d.model.cluster_time import time_for
 from mys3d.model.names import BucketId, Instant
 from mys3d.ports import Ports
-from mys3d.registry import deleted_buckets, queries, trash
+from mys3d.registry import deleted_buckets, entries, queries, trash
 from mys3d.registry.commands import ChangeSettings, PurgeBucket
 from mys3d.registry.transaction import Reader
 from mys3d.runtime.meters import Counter
@@ -48,6 +49,7 @@ async def expire(ports: Ports) -> None:
         items, start = await ports.registry.scan(look)
         if not items:
             break
+        items = await ports.registry.scan(partial(_had_their_days, items=items, now=now))
         for command in trash.purges(ports.registry.view(), items, only_due=True):
             before = trio.current_time()
             await ports.registry.propose(command)
@@ -57,7 +59,17 @@ async def expire(ports: Ports) -> None:
         await ports.registry.propose(PurgeBucket(bucket, only_due=True))
 
 
+def _had_their_days(reader: Reader, items: list[trash.Item], now: Instant) -> list[trash.Item]:
+    """The queue does not know which dates were given too early."""
+    corrections = entries.clock(reader).corrections
+    if not corrections:
+        return items
+    found = ((item, trash.find(reader, item)) for item in items)
+    return [item for item, kept in found if kept and kept.expires_at <= time_for(kept.deleted_at, now, corrections)]
+
+
 def _buckets_due(reader: Reader, now: Instant) -> list[BucketId]:
     found = islice(deleted_buckets.deleted(reader), limits.buckets_counted_max)
-    over = (each.bucket.id for each in found if each.expires_at <= now)
+    corrections = entries.clock(reader).corrections
+    over = (each.bucket.id for each in found if each.expires_at <= time_for(each.deleted_at, now, corrections))
     return list(islice((each for each in over if not deleted_buckets.has_trash(reader, each)), limits.removed_rows_max))
