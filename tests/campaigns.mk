@@ -316,7 +316,7 @@ s3-client: setup ## Try the S3 client of backups and replication against real st
 
 # short: K="garage-plain-deletes or each_kind_of_damage and minio"
 replica-stores: setup ## Replicate random histories to real MinIO, Garage and SeaweedFS
-	@$(campaign) tests/outside/test_replication.py $(ARGS)
+	@$(campaign) tests/outside/test_replication.py tests/outside/test_replication_after_losses.py $(ARGS)
 
 # short: K="flips_on_the_way and minio"
 backup-stores: setup ## Back up to real S3 stores, damage the files, verify and restore
