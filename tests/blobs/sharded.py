@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 from mys3d.blobs import record
+from mys3d.blobs.identity import FORMAT_WITH_SHARDS
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.model.digest import digest_of, piece_digests
 from mys3d.model.shards import DirectoryId, Shard, ShardAt
@@ -67,6 +68,6 @@ def seeds_before_a_kill(folder: Path, first: int, count: int) -> list[int]:
 async def check_written(folder: Path, seeds: list[int]) -> None:
     """Every shard that the writer has acknowledged is held, in a directory that older releases refuse."""
     async with BlobStore([Folder(folder / name) for name in "ab"], b"cluster of tests") as blobs:
-        assert [depot.directory.identity.format for depot in blobs.depots] == [2, 2]
+        assert [depot.directory.identity.format for depot in blobs.depots] == [FORMAT_WITH_SHARDS] * 2
         for shard in (shard_of(seed, number, 512 * 1024) for seed in seeds for number in range(4)):
             assert await blobs.shards.read_whole(shard.digest, shard.number) == shard
