@@ -22,6 +22,7 @@ SHUTDOWN: Final = 0x8004587D  # EXT4_IOC_SHUTDOWN
 WITHOUT_FLUSHING: Final = 2
 SYNC_FILE_RANGE_WRITE: Final = 2
 RELEASE_SECONDS: Final = 30.0
+MOMENT_SECONDS: Final = 1.0
 LINGER_SECONDS: Final = 10.0
 
 
@@ -63,12 +64,23 @@ class LoopDisk:
         The kernel may hold a file system for a moment after `umount`. `mount` would then reuse its loop device, and
         give back the same one: shut down, or with all that it had not written.
         """
-        eventually(lambda: not _run("losetup", "-j", self.image), RELEASE_SECONDS, f"{self.image} is released", 0.02)
+        try:
+            self._wait_until_released(MOMENT_SECONDS)
+        except NotInTime:
+            # A mount namespace that another test made meanwhile has a copy of the old mount. Linux detaches such
+            # copies when their mount point is removed.
+            with suppress(OSError):  # it is not empty
+                self.folder.rmdir()
+                self.folder.mkdir()
+            self._wait_until_released(RELEASE_SECONDS - MOMENT_SECONDS)
         try:
             _run("mount", "-t", self.driver, "-o", self.options, self.image, self.folder)
         except OSError as error:
             raise NotHere(f"a loop device cannot be mounted here: {error}") from error
         os.listdir(self.folder)  # raises EIO if it is still shut down
+
+    def _wait_until_released(self, seconds: float) -> None:
+        eventually(lambda: not _run("losetup", "-j", self.image), seconds, f"{self.image} is released", 0.02)
 
     @property
     def is_mounted(self) -> bool:

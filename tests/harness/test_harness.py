@@ -94,7 +94,10 @@ def test_a_loop_disk_keeps_what_was_synced_through_a_power_cut(tmp_path: Path) -
         with (disk.folder / "synced").open("wb", buffering=0) as file:
             file.write(b"kept")
             os.fsync(file.fileno())
-        disk.cut_power()
+        copy = ["unshare", "--mount", "sh", "-c", "echo; read line"]  # as the sandbox of another test may have
+        with subprocess.Popen(copy, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as namespace:
+            assert namespace.stdout.readline()
+            disk.cut_power()
         assert (disk.folder / "synced").read_bytes() == b"kept"
         assert disk.is_mounted
     finally:
