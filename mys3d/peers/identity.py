@@ -26,6 +26,8 @@ from mys3d.runtime.decoding import decode_json
 
 FORMAT: Final = 2
 NAME: Final = "identity"
+# An empty directory in place of a temporary file. Releases 0.1 and 0.2 then fail before they found a node here.
+BAR_NAME: Final = "identity.probe.new"
 KEY_BYTES: Final = 32
 ID_BYTES: Final = 16
 _TLS: Final = "tls"
@@ -300,6 +302,8 @@ def _write_identity(identity: Identity) -> None:
 
 def _probe(directory: Path) -> None:
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if durable.is_directory(directory / BAR_NAME):
+        (directory / BAR_NAME).rmdir()
     probe = directory / "identity.probe"
     write_aside(probe, b"")
     probe.unlink()

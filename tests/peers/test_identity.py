@@ -134,3 +134,9 @@ def test_only_certificates_that_name_their_node_are_stored(tmp_path, room):
     rows = {made.node: made.certificate, other.node: b"nonsense", room.B: other.certificate}
     assert made.with_seeds(made.seeds, rows) == identity.load(made.directory)
     assert identity.load(made.directory).certificates == {made.node: made.certificate}
+
+
+def test_the_bar_against_the_first_releases_does_not_stop_this_one(tmp_path):
+    (tmp_path / identity.BAR_NAME).mkdir()
+    identity.check_writable(tmp_path)
+    assert list(tmp_path.iterdir()) == []

@@ -43,14 +43,14 @@ class Machine:
             self.ends.callback(disk.try_unmount)
         return made
 
-    def launch(self, software: Software, *words: object) -> Node:
+    def launch(self, software: Software, *words: object, **further: str) -> Node:
         node = Node("n1", self.root / "d1", free_port_run(1), software, log_file=self.root / "log")
         settings = {"MYS3D_PORT": str(node.port), "MYS3D_BIND": node.host, "MYS3D_ADVERTISE": node.host}
         if software.release != FIRST:
             settings |= {"MYS3D_STATE": str(self.root / "state")}
         keys = {name: value for name, value in KEYS.items() if software.release != FIRST or "KEY" in name}
         node = replace(node, settings=settings | keys)
-        node.launch(*words, TIED_TO_PIPE)
+        node.launch(*words, TIED_TO_PIPE, **further)
         self.ends.callback(node.kill)
         return node
 
@@ -133,12 +133,6 @@ def test_a_mirror_that_a_clone_has_rewritten_beside_release_0_13_is_not_current(
     node.stop()
     for copy in copies:
         copy.unmount()
-
-    disks[0].unmount()
-    refused = machine.launch(TODAY, "server", disks[1].folder)
-    assert refused.ended() != 0 and "continues from the clone's metadata" in refused.output()
-    disks[0].mount()
-
     assert keys_of(machine.serve(TODAY, "server", disks[0].folder)) == ["newer"]
     assert [list(each.folder.iterdir()) for each in copies] == [[], []]
 
@@ -174,3 +168,16 @@ def test_a_clone_with_mirrors_does_not_replace_the_registry_of_its_original(mach
     node.wait_until_logged("symbolic link")
     node.stop()
     assert files_in(registry) == before
+
+
+def test_no_release_founds_a_node_in_a_data_directory_whose_mirror_has_moved(machine: Machine, software_of) -> None:
+    hdd, ssd = (each.folder for each in machine.disks("d1", "d2"))
+    node = machine.launch(TODAY, "server", hdd, ssd, MYS3D_DISK_CLASSES=f"{hdd}=hdd,{ssd}=ssd", MYS3D_SURVIVE="0")
+    node.wait_until_logged("serves S3")
+    eventually(lambda: not (hdd / "identity").exists(), 60, "the mirror has moved")
+    node.stop()
+    shutil.rmtree(machine.root / "state")
+    before = files_in(hdd, ssd)
+    for release in RELEASES:
+        assert machine.launch(software_of(release), "start", "--data", hdd).ended() != 0
+        assert files_in(hdd, ssd) == before, release

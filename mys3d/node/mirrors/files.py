@@ -20,8 +20,9 @@ from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE
 from mys3d.node.identity import founding, rebirth, rejoining
-from mys3d.node.mirror_lists.finding import LIST_NAME
+from mys3d.node.mirror_lists.finding import FOLDER, LIST_NAME
 from mys3d.node.ownership.stamps import HISTORY_NAME
+from mys3d.peers.identity import BAR_NAME
 
 _TLS: Final = "tls"
 _KEYS: Final = (
@@ -100,6 +101,9 @@ def require_list(place: Path) -> None:
 
 def wipe(place: Path, mirror: Place) -> None:
     """Remove a mirror that is not current, with its keys. Its list and its audit log stay. Raises OSError."""
+    require_list(place)
+    if place.name != FOLDER and not exists(place / BAR_NAME):  # without its identity, it would pass for a new directory
+        (place / BAR_NAME).mkdir(mode=0o700)
     write_all(place, dict.fromkeys(reversed(NAMES)))
     _remove_unfinished(place)
     empty_place(mirror)
