@@ -47,7 +47,8 @@ PROCESSES = (
 )  # whose tests start clusters, some of them shared
 BROWSER = "tests/browser/"  # whose tests share one browser
 SCENARIOS = "tests/released/test_scenarios.py"
-LONG = ("tests/simulation/", "tests/manual/", "tests/test_patterns.py")  # at the end, they would leave workers idle
+# At the end, these would leave workers idle.
+LONG = ("tests/simulation/", "tests/manual/", "tests/test_patterns.py", "tests/operator/")
 SLOW = "slow and not campaign"  # what `make test-slow` selects
 WORKERS_MIN = 2  # also on one core: clusters wait much
 WORKERS_MAX = 8  # each collects all tests, which takes seconds, and the longest file decides

@@ -1,4 +1,4 @@
-"""Random histories of an operator on real processes: `make operator-model`."""
+"""Random histories of an operator on real processes: `make operator-model`, and a few seeds for CI."""
 
 import os
 import tempfile
@@ -17,6 +17,7 @@ from tests.operator.running import prepare, run_history
 from tests.outside.stores import PACKAGES
 
 HISTORIES_COUNT = 200
+CI_SEEDS = (1, 8, 16, 32)  # each finds another loss of release 0.13
 
 
 @contextmanager
@@ -42,6 +43,12 @@ def play(seeds: Sequence[int], judged: Release | None, jobs_count: int) -> None:
                 release = f" RELEASE={judged}" if judged else ""
                 print(f"{outcome.transcript}To repeat it: make operator-model SEED={outcome.seed} HISTORIES=1{release}")
     assert not failed, f"{len(failed)} of {len(seeds)} histories failed, those of the seeds {failed}"
+
+
+@pytest.mark.slow
+def test_a_few_histories_break_no_promise() -> None:
+    """Side by side, because they mostly wait."""
+    play(CI_SEEDS, None, len(CI_SEEDS))
 
 
 @pytest.mark.campaign
