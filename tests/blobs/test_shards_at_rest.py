@@ -17,6 +17,7 @@ from mys3d.blobs import examine, identity, record
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.outside import OutsideReader
 from mys3d.errors import Damaged, Unavailable
+from mys3d.filesystem import format_numbers
 from mys3d.limits import KIB, MIB
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import partition_of, piece_digests
@@ -38,27 +39,27 @@ def format_of(folder: Path) -> int:
 def test_the_format_is_durable_before_the_first_shard_is_written(open_directory, disk, new_blob, monkeypatch):
     directory, synced = open_directory(), []
     monkeypatch.setattr(
-        identity, "sync_data", lambda _: synced.append((format_of(directory.folder), len(disk.written)))
+        format_numbers, "sync_data", lambda _: synced.append((format_of(directory.folder), len(disk.written)))
     )
     directory.commit([new_blob(1)])
     writes_count = len(disk.written)
-    assert format_of(directory.folder) == 1
+    assert format_of(directory.folder) == 3
     directory.commit([new(ONE)])
     directory.commit([new(TWO)])
-    assert synced == [(2, writes_count)] and directory.is_present()
+    assert synced == [(4, writes_count)] and directory.is_present()
     with pytest.raises(identity.InUse):
         open_directory()
     directory.close()
 
 
 def test_a_format_whose_sync_failed_is_written_again(open_directory, monkeypatch):
-    outcomes = [None, OSError(errno.EIO, "failed")]
+    outcomes = [None, None, OSError(errno.EIO, "failed"), None]  # from the end; each open syncs the mark
 
     def sync(_):
         if error := outcomes.pop():
             raise error
 
-    monkeypatch.setattr(identity, "sync_data", sync)
+    monkeypatch.setattr(format_numbers, "sync_data", sync)
     first = open_directory()
     with pytest.raises(Unavailable, match="offline"):
         first.commit([new(ONE)])
@@ -77,7 +78,7 @@ def test_an_identity_that_was_restored_by_hand_gets_the_format_again(open_direct
     path = directory.folder / identity.FILE
     path.write_text(json.dumps(json.loads(path.read_text()) | {"format": 1}, sort_keys=True, separators=(",", ":")))
     open_directory().close()
-    assert format_of(directory.folder) == 2
+    assert format_of(directory.folder) == 4
 
 
 def test_a_rebuilt_index_has_no_torn_or_punched_shard(open_directory, crash):
