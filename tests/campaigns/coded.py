@@ -173,7 +173,7 @@ class Fleet:
         survivor.say("recover", "--yes")
         survivor.start()
         for machine in former:
-            cluster.launch(machine.name, survivor.say("token").strip(), ("--rejoin",))
+            cluster.launch(machine.name, survivor.say("token").strip(), ("--rejoin", "--discard-writes"))
             cluster.wait_for(lambda m=machine: m.status().get("writable"), START_SECONDS, f"{machine.name} rejoins")
 
     def add_disk(self, machine: Machine, size_bytes: int) -> None:

@@ -116,9 +116,9 @@ def test_a_survivor_whose_rows_say_copies_gets_the_objects_from_shards(site: Sit
     done("recover", "--data", first.data, "--yes")
     first.serve("start")
     assert status_of_get(first, "a") == 503
-    second.serve("join", "-", "--rejoin", given=first.token())
+    second.serve("join", "-", "--rejoin", "--discard-writes", given=first.token())  # the changed settings
     site.verify(first)
-    third.serve("join", "-", "--rejoin", given=first.token())
+    third.serve("join", "-", "--rejoin", "--discard-writes", given=first.token())
     first.wait_until_whole("n1", "n2", "n3")
     site.verify(third)
 
