@@ -339,7 +339,8 @@ class _Planner:
             tx.delete(place)
             return
         if not copy.sequence:  # a job that is running keeps its number, and reports the id of what it made
-            etag = noted.change.etag if histories.current(tx) else ""
+            history = histories.current(tx)  # after an older deletion, the same bytes may have been uploaded again
+            etag = noted.change.etag if history and noted.index > history.branch.index else ""
             job = Job(FORMAT, 0, noted.key, noted.version, noted.change.at, 0, replaces=etag)
             copy = _enqueue(tx, link, copy, job)
         tx.put(place, encode(replace(copy, is_deleted=True)))

@@ -425,7 +425,7 @@ class Copying:
             await self._newer.check_change(version_id)
             await self._unless_gone("DELETE", {"versionId": version_id})
         if not await self._restore_top() and await self._needs_plain_delete() and not await self._may_be_directory():
-            await self._newer.check_change()
+            await self._newer.check_change(was_sent=self.known.state is State.PRESENT or self._copy.is_resent)
             await self._unless_gone("DELETE", {})
         if not version_id:
             self._check_ids_are_proven()

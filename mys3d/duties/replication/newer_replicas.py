@@ -19,7 +19,7 @@ from mys3d.model.names import ObjectKey, VersionId
 from mys3d.model.objects import Edits, Origin, Version
 from mys3d.registry import histories, replica_status, replicas
 from mys3d.registry.histories import History
-from mys3d.registry.replication import Job
+from mys3d.registry.replication import Job, State
 
 HELD_BACK: Final = Message("replication.held-back")
 
@@ -51,8 +51,7 @@ class NewerReplicas:
         """Before a version or a marker becomes current at the target."""
         route, key = self._route, self._job.key
         # A client has deleted what it saw here, which need not be what the target has.
-        beneath = next(route.neighbours(key, version.id, older=True), None) if version.is_marker else None
-        history = self._protecting(version.id if beneath is None else beneath[0])
+        history = self._protecting(self._last_sent() if version.is_marker else version.id)
         if history is None or (version.id > history.branch.index and self._keeps_versions(key)):
             return
         stored = await route.remote.stored(key)
@@ -60,9 +59,10 @@ class NewerReplicas:
             return
         await self._require_known(history, stored, "", compares_description=True)
 
-    async def check_change(self, version_id: str = "") -> None:
+    async def check_change(self, version_id: str = "", *, was_sent: bool = True) -> None:
         """Before a deletion or an edit. An id names a single version, but any write can replace the null version."""
-        history = self._protecting(self._job.version) if version_id in ("", "null") else None
+        concerned = self._job.version if was_sent else self._last_sent()
+        history = self._protecting(concerned) if version_id in ("", "null") else None
         stored = None if history is None else await self._route.remote.stored(self._job.key, version_id)
         if history is not None and stored is not None and not stored.is_marker:
             await self._require_known(history, stored, version_id, compares_description=False)
@@ -81,6 +81,11 @@ class NewerReplicas:
             stored = await route.remote.stored(self._job.key, version_id)
             if stored is not None and stored.may_be_held:
                 raise Unsupported(HELD_BACK)
+
+    def _last_sent(self) -> VersionId:
+        """The nearest version beneath the job's that has reached the target. 0: none has, so anything may be there."""
+        older = self._route.neighbours(self._job.key, self._job.version, older=True)
+        return next((version for version, copy in older if copy.remote.state is State.PRESENT), VersionId(0))
 
     def _protecting(self, version: VersionId) -> History | None:
         """None: requests for this version need no check."""

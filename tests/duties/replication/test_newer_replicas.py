@@ -8,6 +8,7 @@ from mys3d.admin.transfer import replica_verification
 from mys3d.admin.transfer import replication as admin
 from mys3d.duties.replication.newer_replicas import HELD_BACK
 from mys3d.ports import HttpAnswer
+from tests.duties.replication.test_presence import expire
 from tests.sites import ENCRYPTED, Site
 
 sites = tests.sites.sites
@@ -151,3 +152,50 @@ async def test_the_permission_to_overwrite_ends_with_its_history(sites, autojump
     await a.resume()
     await sites.settle()
     assert await bodies(b, "k") == [b"Friday"]
+
+
+@pytest.mark.parametrize("then", ["delete again", "expire the version", "delete all versions"])
+async def test_a_deletion_that_is_held_back_does_not_get_through_later(sites, autojump_clock, then):
+    a, b = await sites.limited_pair(deletes=True)
+    path = await a.put("k", b"Monday")
+    await sites.settle()
+    await a.begin_history()
+    await b.put("k", b"Friday")
+    await a.resume()
+    marker = (await a("DELETE", "/k")).headers["x-amz-version-id"]
+    await sites.settle()
+    if then == "delete again":
+        await a("DELETE", "/k")
+    elif then == "expire the version":
+        await expire(a, sites)
+        assert [each.version.is_marker for each in a.entries()] == [True]
+        await a.retry()
+    else:
+        await a("DELETE", path), await a("DELETE", f"/k?versionId={marker}")
+    await sites.settle()
+    assert (await bodies(b, "k"), await a.reasons()) == ([b"Friday"], {"k": HELD})
+    await a.retry(overwrite=True)
+    await sites.settle()
+    assert (await bodies(b, "k"), a.problems()) == ([404], [])
+
+
+async def test_what_was_written_after_the_resume_is_deleted_as_usual(sites, autojump_clock):
+    a, b = await sites.limited_pair(deletes=True)
+    await a.begin_history()
+    await a.resume()
+    path, _ = await a.put("purged"), await a.put("marked")
+    await sites.settle()
+    await a("DELETE", path), await a("DELETE", "/marked"), await a("DELETE", "/marked"), await a("DELETE", "/none")
+    await a("DELETE", await a.put("short-lived"))
+    await sites.settle()
+    assert (b.entries(), a.problems()) == ((), [])
+
+
+async def test_a_deletion_that_was_not_queued_yet_in_the_backup_spares_the_same_bytes(sites, autojump_clock):
+    a, b = await sites.limited_pair(deletes=True)
+    path = await a.put("k", b"uploaded again on Friday")
+    await sites.settle()
+    await a.begin_history(lambda: a("DELETE", path))
+    await a.resume()
+    await sites.settle()
+    assert (await bodies(b, "k"), await a.reasons()) == ([b"uploaded again on Friday"], {"k": HELD})
