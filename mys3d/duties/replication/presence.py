@@ -23,7 +23,17 @@ from mys3d.errors import OutcomeUnknown, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.ports import Ports
-from mys3d.registry import faults, histories, lost_copies, members, replica_status, replication, targets, versions
+from mys3d.registry import (
+    faults,
+    histories,
+    listing,
+    lost_copies,
+    members,
+    replica_status,
+    replication,
+    targets,
+    versions,
+)
 from mys3d.registry.commands import RecordCopies, SetReplication
 from mys3d.registry.lifecycle import Step
 from mys3d.registry.replica_status import LOSS, Loss, Sample
@@ -140,7 +150,7 @@ class Presence:
             loss = replica_status.loss_of(registry.view(), route.bucket, route.link)
             if replica_status.consent_of(registry.view(), route.bucket, route.remote.target).accepts_missing:
                 pass
-            elif loss is None or _is_repaired(registry.view(), route, loss):
+            elif loss is None or _is_outdated(registry.view(), route, loss):
                 await self._look_for_loss(route, known)
             elif loss.is_mixed or (await _search(route, [*loss.missing, *await _choose(route)]))[0] is None:
                 raise _missing(loss)
@@ -209,8 +219,11 @@ def _without_copies(reader: Reader, link: Link, steps: Sequence[Step]) -> list[S
     return [step for step in steps if not has_copy(step)]
 
 
-def _is_repaired(reader: Reader, route: Route, loss: Loss) -> bool:
-    """True once `verify --repair` has queued missing copies again."""
+def _is_outdated(reader: Reader, route: Route, loss: Loss) -> bool:
+    """True once `verify --repair` has queued missing copies again, or the other site may have deleted them here too."""
+    here = (versions.made_at(reader, route.bucket, each.key, each.version) for each in loss.missing)
+    if route.capabilities.is_mys3d and all(version is None for version in here):
+        return True
     copies = (replication.copy_of(reader, route.link.id, each.key, each.version) for each in loss.missing)
     return any(copy is not None and copy.is_resent for copy in copies)
 
@@ -242,9 +255,19 @@ async def _choose(route: Route) -> list[Sample]:
             rows = (Sample(*each) for each in replication.outermost_copies(reader, route.link.id, last=last))
             usable = (each for each in rows if _wanted(reader, route, each) is not None)
             samples += islice(usable, limits.replication_samples_max // 2)
+        if not samples:  # both ends have only deleted keys, or changes that wait
+            page = listing.list_objects(reader, route.bucket, _prefix(route), "", "", limits.replication_step_max)
+            rows = (Sample(each.key, each.version.id) for each in page.entries)
+            usable = (each for each in rows if _wanted(reader, route, each) is not None)
+            samples += islice(usable, limits.replication_samples_max)
         return list(dict.fromkeys(samples))
 
     return await route.ports.registry.scan(read)
+
+
+def _prefix(route: Route) -> str:
+    """Where the keys begin that the link covers."""
+    return min((rule.prefix for rule in route.rules.rules if rule.target == route.link.target), default="")
 
 
 async def _search(route: Route, samples: Iterable[Sample]) -> tuple[Sample | None, list[Sample]]:
@@ -261,8 +284,8 @@ async def _search(route: Route, samples: Iterable[Sample]) -> tuple[Sample | Non
             refusals.append(error)
     if refusals and not missing:
         await route.remote.check()  # another store would not know the access key
-        if busy := next((each for each in refusals if each.is_transient), None):
-            raise busy
+    if busy := next((each for each in refusals if each.is_transient), None):
+        raise busy
     return None, missing
 
 
@@ -286,9 +309,8 @@ async def _is_there(route: Route, key: ObjectKey, wanted: _Wanted) -> bool:
 
 async def _listed(route: Route) -> list[Sample]:
     """The copies on the first page of the target's listing, the latest first. Raises Unavailable."""
-    prefix = min((rule.prefix for rule in route.rules.rules if rule.target == route.link.target), default="")
     try:
-        page = await route.remote.client.call("ListObjectsV2", Prefix=prefix, EncodingType="url")
+        page = await route.remote.client.call("ListObjectsV2", Prefix=_prefix(route), EncodingType="url")
     except Refused as error:
         if error.is_transient:
             raise

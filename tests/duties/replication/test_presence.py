@@ -171,3 +171,67 @@ async def test_no_loss_is_stored_until_all_members_know_such_documents(sites, au
     assert replica_status.LOSS.named(a.ports.registry.view(), a.bucket.id) == {}
     with pytest.raises(Rejected, match=r"upgrade .* first"):
         await a.retry(accept_missing=True)
+
+
+async def test_deleted_keys_at_both_ends_of_a_bucket_do_not_hide_a_loss(sites, autojump_clock, monkeypatch):
+    monkeypatch.setattr(limits, "replication_step_max", 4)
+    a, b = await filled(sites)
+    for key in ("cache/1", "cache/2", "tmp/1", "tmp/2"):
+        await a.put(key), await a("DELETE", f"/{key}")
+    await sites.settle(2 * PERIOD)
+    await replaced(sites, b)
+    a.change_leader()
+    await sites.settle(2 * PERIOD)
+    assert a.problems() == ["replicas-missing"]
+
+
+async def test_a_busy_answer_for_the_last_copy_is_no_loss(sites, autojump_clock):
+    a, b = await filled(sites, "versions", count=2)
+    await a("DELETE", "/k01")
+    await sites.settle(2 * PERIOD)
+    await b("DELETE", "/k00")
+    b.instead = lambda request: refusal(503, "SlowDown") if "k01?versionId" in request.url else None
+    await sites.settle(4 * PERIOD)
+    assert a.problems() == []
+
+
+@pytest.mark.parametrize("kind", ["limited", "versions", "mys3d"])
+async def test_a_target_that_replication_has_emptied_goes_on(sites, autojump_clock, kind):
+    a, b = await filled(sites, kind, count=0, deletes=True)
+    path, _ = await a.put("purged"), await a.put("marked")
+    await sites.settle(2 * PERIOD)
+    await a("DELETE", path), await a("DELETE", "/marked")
+    await sites.settle(2 * PERIOD)
+    a.change_leader()
+    await a.put("new")
+    await sites.settle(2 * PERIOD)
+    assert ((await b("GET", "/new")).body, a.problems()) == (b"x", [])
+
+
+async def test_a_loss_ends_when_the_other_site_turns_out_to_have_deleted_those_versions(sites, autojump_clock):
+    a, b = await filled(sites, "mys3d", count=1, is_mutual=True, deletes=True)
+    a.is_down = True
+    await b("DELETE", f"/k00?versionId={(await b('HEAD', '/k00')).headers['x-amz-version-id']}")
+    await sites.settle(2 * PERIOD)
+    assert a.problems() == ["replicas-missing"]
+    a.is_down = False
+    await a.put("new")
+    await sites.settle(2 * PERIOD)
+    assert ([each.key for each in b.entries()], a.problems()) == (["new"], [])
+
+
+@pytest.mark.parametrize("may_list", [False, True])
+async def test_an_access_key_that_may_not_read_is_no_loss(sites, autojump_clock, may_list):
+    a, b = await filled(sites, "versions")
+
+    def deny(request):
+        is_denied = (request.method == "HEAD" and "photos/" in request.url) or (
+            request.method == "GET" and not may_list
+        )
+        return refusal(403, "AccessDenied") if is_denied else None
+
+    b.instead = deny
+    a.change_leader()
+    await a.put("k00", b"again")
+    await sites.settle(2 * PERIOD)
+    assert ((await b("GET", "/k00")).body, a.problems()) == (b"again", [])
