@@ -27,6 +27,7 @@ EXPIRY = (
 @pytest.fixture(autouse=True)
 def often(monkeypatch):
     monkeypatch.setattr(limits, "replication_presence_seconds", PERIOD)
+    monkeypatch.setattr(limits, "remote_inline_bytes_max", 2**20)  # virtual time would run on while a thread parses
 
 
 async def filled(sites, kind: str = "limited", count: int = 3, **given) -> tuple[Site, Site]:
