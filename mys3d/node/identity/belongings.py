@@ -21,6 +21,7 @@ from mys3d.filesystem.durable import Folder
 from mys3d.filesystem.modes import Exposed, Ours
 from mys3d.filesystem.own_files import ROCKSDB_FILES, own_in
 from mys3d.node.ownership.stamps import History, read_history
+from mys3d.peers import pki
 
 _ROCKSDB: Final = ROCKSDB_FILES.pattern
 # The registry and the blobs are looked for in the data directory even if they are kept elsewhere by now.
@@ -43,6 +44,7 @@ _NAMES: Final = re.compile(
 )
 # What a new node would overwrite or delete without a look, under names that people use too.
 _TAKEN_IN_DATA: Final = re.compile(r"(alerts|conversion|filling|history|node|scrub|settings)\.json|charts|backup-tmp")
+_TAKEN_IN_TLS: Final = re.compile(r"(ca|node)\.(pem|key)|members\.pem")
 _TAKEN_IN_REGISTRY: Final = re.compile(r"former|(checkpoint|incoming|damaged)-\d+")
 _OF_FORMER_NODE: Final = re.compile(r"cluster\.key|begun|(directories|mirrors)\.json|refounding|rejoining")
 
@@ -65,7 +67,18 @@ def in_the_way(config: NodeConfig) -> list[Path]:
     """Somebody else's files that a new node would take for its own. Raises OSError."""
     if own_in(config.data, _OF_FORMER_NODE):
         return []
-    return [*own_in(config.data, _TAKEN_IN_DATA), *own_in(config.registry_path, _TAKEN_IN_REGISTRY)]
+    tls = config.data / "tls"
+    certificates = [] if _is_cluster_authority(tls / "ca.pem") else own_in(tls, _TAKEN_IN_TLS)
+    return [*own_in(config.data, _TAKEN_IN_DATA), *certificates, *own_in(config.registry_path, _TAKEN_IN_REGISTRY)]
+
+
+def _is_cluster_authority(path: Path) -> bool:
+    """A new node writes this file first, so the others beside it are those of a start that was interrupted."""
+    try:
+        pki.cluster_of(path.read_bytes())
+    except (FileNotFoundError, NotADirectoryError, ValueError):
+        return False
+    return True
 
 
 def exposed(config: NodeConfig, in_service: Sequence[Path] = ()) -> list[Exposed]:

@@ -17,6 +17,7 @@ from mys3d.model.names import LogIndex, NodeId
 from mys3d.node.bootstrap import first_start_of
 from mys3d.node.identity import founding
 from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.peers import pki
 from mys3d.registry import codec, keys
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.memory import MemoryRows
@@ -156,7 +157,9 @@ def test_a_node_does_not_go_back_to_software_that_knows_less(config_of: Build) -
         founding.refuse_older_software(identity, rows)
 
 
-@pytest.mark.parametrize("name", ["settings.json", "history.json", "registry/checkpoint-500"])
+@pytest.mark.parametrize(
+    "name", ["settings.json", "history.json", "registry/checkpoint-500", "tls/ca.pem", "tls/ca.key"]
+)
 def test_a_new_node_does_not_take_over_a_file_of_the_operator(config_of, name: str) -> None:
     config = config_of()
     (config.data / name).parent.mkdir(parents=True)
@@ -164,3 +167,12 @@ def test_a_new_node_does_not_take_over_a_file_of_the_operator(config_of, name: s
     with pytest.raises(Unavailable, match=f"{name} is in the way"):
         founding.open_identity(config, MachineEntropy(), MachineClock())
     assert [path for path in config.data.rglob("*") if path.is_file()] == [config.data / name]
+
+
+def test_a_new_node_replaces_only_the_certificates_of_an_interrupted_first_start(config_of) -> None:
+    config = config_of()
+    (config.data / "tls").mkdir(parents=True)
+    (config.data / "tls/ca.pem").write_bytes(pki.new_authority(bytes(16), MachineClock().now()).certificate)
+    (config.data / "tls/ca.key").write_bytes(pki.new_key())
+    identity = founding.open_identity(config, MachineEntropy(), MachineClock())
+    assert pki.cluster_of((config.data / "tls/ca.pem").read_bytes()) == identity.cluster_id
