@@ -7,7 +7,7 @@ the others continue. Listeners hear of a loss before `usage` shows it.
 import contextlib
 import os
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
@@ -171,6 +171,7 @@ class Depots:
         await trio.to_thread.run_sync(self._read_roster, configured, files, keeps_left_out)
         # Before they are opened, which takes long: a disk that is mounted meanwhile is late, and has not failed.
         found = await trio.to_thread.run_sync(lambda: {path: directory_of(path) for path in self.folders})
+        used = self.roster.directories()
         for folder in self.folders.values():
             try:
                 self.each.append(self._depot(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
@@ -178,6 +179,7 @@ class Depots:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
                 self.miss(folder.path, str(error))
         await trio.to_thread.run_sync(self._warn_of_system_disk)
+        self._warn_of_additions(used)
         present = {depot.directory.folder: depot.id for depot in self.each}
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
@@ -203,6 +205,13 @@ class Depots:
         for folder in configured:
             if self.roster.removed_at(folder.path) is not None:
                 log.info("blobs.ignored", folder=str(folder.path), why="this disk was removed or replaced")
+
+    def _warn_of_additions(self, used: Mapping[Path, bytes]) -> None:
+        """`used`: the directories before this start. The start command adds one without a plan that names the risk."""
+        for depot in self.each if used else ():
+            if depot.directory.folder not in used and depot.id not in used.values():
+                risk = str(Message("blobs.added-without-plan"))
+                log.warning("blobs.added_without_plan", folder=str(depot.directory.folder), risk=risk)
 
     def _warn_of_system_disk(self) -> None:
         """A new directory there, beside others on disks of their own, is probably a typing mistake."""

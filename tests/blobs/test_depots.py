@@ -206,3 +206,12 @@ async def test_a_disk_that_may_be_asleep_counts_as_hung_only_after_the_time_of_a
         machine.now += limits.spin_up_seconds_max - 31
         assert blobs.depots[0].is_hung() and not spindles.spin_up_seconds()
         machine.hanging["a"].set()
+
+
+async def test_a_directory_that_the_start_command_adds_is_named_once(machine: Machine) -> None:
+    with capture_logs() as lines:
+        for names in ("ab", "abc", "abc"):
+            async with machine.started(names):
+                pass
+    added = [line["folder"] for line in lines if line["event"] == "blobs.added_without_plan"]
+    assert added == [str(machine.folder("c"))]

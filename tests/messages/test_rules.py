@@ -52,6 +52,7 @@ WITHOUT_FRENCH = {
     "minio": "responses to `mc`: the console makes no call of MinIO's admin API",
     "ownership": "the refusal of a node to run, and commands on a stopped node",
     "start": "the log or the terminal of a node that starts or joins",
+    "blobs.added-without-plan": "the log",
     "blobs.remove-mistyped": "the log",
     "blobs.remove-unlisted": "the log",
     "migration.target-option": "a hint, which the console replaces",
