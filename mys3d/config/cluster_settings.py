@@ -16,6 +16,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.config.maintenance_window import Window, parse_window
+from mys3d.messages import Message
 
 WINDOW: Final = "maintenance_window"
 _KEY_NAME: Final = re.compile(r"[A-Za-z0-9_.-]{0,128}")  # of the other settings that are texts
@@ -283,3 +284,13 @@ def fault_of(name: str, value: object) -> str:
     if not isinstance(value, int) or about.least <= value <= about.most:
         return ""
     return about.wrong.format(value) or f"{name} is {CLUSTER_SETTINGS[name].expected}, not {value}"
+
+
+def risks_of_writes(changes: Mapping[str, object]) -> list[Message]:
+    """What these new values mean for later writes. They have no plan, because they remove no stored copy."""
+    risks = []
+    if changes.get("write_quorum") == WriteQuorum.MAJORITY:
+        risks.append(Message("survive.risk-of-majority"))
+    if changes.get("single_machine_writes") == SingleMachineWrites.ON:
+        risks.append(Message("survive.risk-of-single-machine"))
+    return risks

@@ -6,6 +6,7 @@ Invariant: what is answered was applied: a change after its own commit, a questi
 from collections.abc import Callable
 
 import msgspec
+import structlog
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
@@ -15,7 +16,7 @@ from mys3d.admin.topology.survive import refuse_without_plan
 from mys3d.admin.topology.tiering import refuse_tiering_without_plan
 from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
 from mys3d.auth.keychain import Keychain
-from mys3d.config.cluster_settings import CLUSTER_SETTINGS, WINDOW
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, WINDOW, risks_of_writes
 from mys3d.config.maintenance_window import window_mistake
 from mys3d.duties.membership.key_rotation import renew
 from mys3d.duties.repair.copies import MissingCopies
@@ -25,6 +26,8 @@ from mys3d.model.access import Authority
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
+
+log = structlog.get_logger("mys3d.admin")
 
 
 @handles(calls.Settings)
@@ -47,10 +50,14 @@ async def settings(
 
 async def change_settings(ports: Ports, request: calls.Request[object]) -> calls.SettingValues:
     """Change those that are given; return all. Raises Rejected (out of bounds), Unavailable, OutcomeUnknown."""
+    before = queries.settings(ports.registry.view())
     if request == calls.Settings():
         await ports.registry.barrier()
     else:
         await ports.registry.propose(ChangeSettings(**msgspec.structs.asdict(request)))
+        given = msgspec.structs.asdict(request)
+        for risk in risks_of_writes({name: value for name, value in given.items() if value != getattr(before, name)}):
+            log.warning("settings.protection_lowered", risk=str(risk))
     found = queries.settings(ports.registry.view())
     return {name: getattr(found, name) for name in CLUSTER_SETTINGS}
 

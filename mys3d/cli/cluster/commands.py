@@ -15,7 +15,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import RunningNode, running_nodes
 from mys3d.cli.output import echo, echo_result, json_of, json_option, rich_console
 from mys3d.cli.profiles import Profile
-from mys3d.config.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, risks_of_writes
 
 
 @click.command()
@@ -115,6 +115,8 @@ def settings(data: str | None, as_json: bool, changes: tuple[str, ...]) -> None:
             raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}") from error
         raise
     echo_result(values, as_json, *(f"{name}={value}" for name, value in values.items()))
+    for risk in risks_of_writes(changed):
+        echo(f"note: {risk}", err=True)
 
 
 @click.command()

@@ -21,9 +21,9 @@ from mys3d.config.cluster_settings import (
     ClusterSetting,
     ClusterSettings,
     ErasureCoding,
-    SingleMachineWrites,
     WriteQuorum,
     fault_of,
+    risks_of_writes,
 )
 from mys3d.console.frame.drawing import count
 from mys3d.console.frame.durations import exact_duration, parse_duration
@@ -153,17 +153,12 @@ def _number_in(visit: Visit, setting: ClusterSetting, text: str) -> int:
 
 def _risks(visit: Visit, old: ClusterSettings, new: ClusterSettings) -> Iterator[str]:
     """What becomes less safe or less available."""
-    if old.write_quorum is not new.write_quorum and new.write_quorum is WriteQuorum.MAJORITY:
-        yield visit.t("A write can be acknowledged before its last copy is on disk.")
+    changes = {name: getattr(new, name) for name in OFFERED if getattr(new, name) != getattr(old, name)}
+    yield from map(visit.say, risks_of_writes(changes))
     if old.write_quorum is not new.write_quorum and new.write_quorum is WriteQuorum.ALL:
         yield visit.t("Writes stop while one node is offline, unless a fourth node takes its place.")
     if new.straggler_ms < old.straggler_ms:
         yield visit.t("More writes are acknowledged before their last copy is on disk.")
-    if (
-        old.single_machine_writes is not new.single_machine_writes
-        and new.single_machine_writes is SingleMachineWrites.ON
-    ):
-        yield visit.t("Writes that one node accepts alone are lost if that node fails before the other returns.")
     if old.rebuild_after_ms and not new.rebuild_after_ms:
         yield visit.t("The copies of an offline node are never rebuilt until you replace it.")
     elif new.rebuild_after_ms > old.rebuild_after_ms > 0:

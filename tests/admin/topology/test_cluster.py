@@ -4,10 +4,11 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
 from mys3d.admin import calls
 from mys3d.admin.topology.cluster import change_settings
-from mys3d.config.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.errors import Reason, Rejected, Unavailable
 
 MakeGrid = Callable[[int], Awaitable[Any]]
@@ -51,3 +52,13 @@ async def test_a_disconnected_node_shows_no_settings(make_grid: MakeGrid) -> Non
     grid.cluster.isolate(grid.ids[2])
     with pytest.raises(Unavailable):
         await change_settings(grid[2].ports, calls.Settings())
+
+
+async def test_a_change_that_protects_writes_less_is_logged(make_grid: MakeGrid) -> None:
+    ports = (await make_grid(1))[0].ports
+    lower = calls.Settings(WriteQuorum.MAJORITY, single_machine_writes=SingleMachineWrites.ON)
+    with capture_logs() as lines:
+        for request in (calls.Settings(WriteQuorum.ALL), lower, lower):
+            await change_settings(ports, request)
+    risks = [line["risk"].split(",")[0] for line in lines if line["event"] == "settings.protection_lowered"]
+    assert risks == ["with write_quorum=majority", "with single_machine_writes=on"]

@@ -87,6 +87,15 @@ def test_settings_are_shown_and_changed(mys3d: Any, node: Path, monkeypatch: pyt
     assert mys3d("settings", "write_quorum", "--data", node).exit_code == 2
 
 
+@pytest.mark.parametrize("change", ["write_quorum=majority", "single_machine_writes=on"])
+def test_a_setting_that_protects_writes_less_gets_a_note_beside_the_json(mys3d, node, monkeypatch, change) -> None:
+    values = dict([change.split("=")])
+    monkeypatch.setattr(admin_client, "ask_any", lambda *_: values)
+    result = mys3d("settings", change, "--json", "--data", node)
+    assert (result.exit_code, json.loads(result.stdout)) == (0, values)
+    assert result.stderr.startswith(f"note: with {change}, ")
+
+
 def test_a_lost_node_is_removed_by_name_and_insistence(mys3d: Any, node: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     from mys3d.cli import admin_client
 
