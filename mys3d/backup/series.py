@@ -1,8 +1,8 @@
 """Which backups belong to one history of a cluster.
 
-Invariant: a run continues a series only if its state has passed through the last backup of that series. Otherwise it
-begins another. Backups below level 5 have no timeline: those of a cluster are one series, which the first run with a
-timeline takes over unless the numbers of its log speak against that.
+Invariant: a run continues a series only if its state has passed through the last backup of that series, or that backup
+through its state. Otherwise it begins another. Backups below level 5 have no timeline: those of a cluster are one
+series, which the first run with a timeline takes over unless the numbers of its log speak against that.
 Source: docs/decisions/0130-each-history-has-its-own-series.md.
 """
 
@@ -45,8 +45,8 @@ def history_of(rows: Reader, manifests: Sequence[Manifest], name: str) -> Histor
     lasts = {each.history.series: each.history for each in own if each.history}
     for last in (each.history for each in reversed(own) if each.history and lasts[each.history.series] is each.history):
         stage = last.timeline.stages[-1]
-        is_same_term = stage.token == past.stages[-1].token  # a run that began after this one may have ended first
-        if last.branch == branch and (is_same_term or past.has_passed(stage)):
+        is_overtaken = last.timeline.has_passed(past.stages[-1])  # a run that began after this one has ended first
+        if last.branch == branch and (is_overtaken or past.has_passed(stage)):
             return History(last.series, past, branch, last.takes_over)
     # Runs that begin a series at the same time arrive at the same id.
     seed = msgspec.json.encode([past.stages[-1].token, branch, sorted(lasts)])
@@ -55,9 +55,10 @@ def history_of(rows: Reader, manifests: Sequence[Manifest], name: str) -> Histor
 
 
 def _may_continue(rows: Reader, own: Sequence[Manifest]) -> bool:
-    """True unless the last backup has a timeline, or a later position in the log than these rows."""
+    """True unless the last backup has a timeline, or one without has a later position in the log than these rows."""
     index, term = queries.applied(rows)
-    return not own or (own[-1].history is None and own[-1].index <= index and own[-1].term <= term)
+    is_past = all(each.index <= index and each.term <= term for each in own if each.history is None)
+    return not own or (own[-1].history is None and is_past)
 
 
 def before(manifests: Sequence[Manifest], made: Manifest) -> list[Manifest]:
@@ -80,8 +81,9 @@ def rivals(manifests: Sequence[Manifest], newest: Manifest) -> list[Manifest]:
     """The backups that may have writes which `newest` has never seen: the last of each such series."""
     found = []
     for series in grouped(manifests).values():
-        lasts = series if newest in series else series[-1:]
-        found += [each for each in lasts if each != newest and not _is_passed(each, newest, newest in series)][-1:]
+        is_own = newest in series
+        lasts = series if is_own else series[-1:]
+        found += [each for each in lasts if each != newest and not _is_passed(each, newest, is_own)][-1:]
     return found
 
 

@@ -7,9 +7,9 @@ import msgspec
 import pytest
 
 from mys3d import limits
-from mys3d.backup import files, series
+from mys3d.backup import files, series, taking
 from mys3d.backup import format as form
-from mys3d.backup.format import Manifest
+from mys3d.backup.format import Manifest, Secrets
 from mys3d.backup.manifests import backups_in, manifests_in
 from mys3d.backup.retention import keep_newest, remove_backups
 from mys3d.model.names import Instant, LogIndex, Term
@@ -19,7 +19,7 @@ from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.timeline import NoteBackup, note_recovery
 from mys3d.registry.transaction import Overlay
-from tests.backup.conftest import Memory, Origin, damage, states, take
+from tests.backup.conftest import Memory, Origin, damage, quiet, states, take
 
 
 def started(origin: Origin, entries_count: int = 1) -> Origin:
@@ -44,12 +44,16 @@ def recovered(origin: Origin) -> Origin:
     return branched(replace(origin, rows=rows))
 
 
-def back_up(origin: Origin, place: Memory, keep: int | None = 1) -> Manifest:
-    """As a cluster of level 5 does."""
+def note_backup(origin: Origin) -> None:
     assert isinstance(origin.rows, Overlay)
     index, term = entries.applied(origin.rows)
     entries.put_applied(origin.rows, LogIndex(index + 1), term)
     NoteBackup(os.urandom(8).hex()).apply(origin.rows, Moment(LogIndex(index + 1), Instant(0)))
+
+
+def back_up(origin: Origin, place: Memory, keep: int | None = 1) -> Manifest:
+    """As a cluster of level 5 does."""
+    note_backup(origin)
     made = take(origin, place)[1]
     if keep:
         keep_newest(place, made, keep)
@@ -103,6 +107,27 @@ async def test_backups_of_an_earlier_release_with_a_later_state_are_never_taken_
     back_up(node := started(origin), place)
     last = back_up(started(node, 1_000), place)
     assert (manifests_in(place), rivals(place)) == ([later.name, last.name], [later])
+
+
+async def test_a_later_state_is_not_taken_over_because_an_earlier_one_has_the_last_name(origin: Origin) -> None:
+    place = Memory()
+    lost = take(started(origin, 100), place)[1]
+    take(node := started(origin), place)
+    back_up(node := started(node), place)
+    back_up(started(node, 1_000), place)
+    assert lost.name in manifests_in(place)
+
+
+async def test_a_run_that_is_overtaken_after_a_change_of_leader_stays_in_the_series(origin: Origin) -> None:
+    place, node = Memory(), started(origin)
+    with taking.working_in(place, quiet) as lock:
+        note_backup(node)
+        slow = taking.Backup(node, Overlay(node.rows), place, taking.Going(node, lock), has_blobs=True)
+        back_up(later := started(node), place)
+        slow.write(slow.plan(), Secrets("", b"", b""), quiet)
+    assert rivals(place) == []
+    last = back_up(later, place)
+    assert manifests_in(place) == [last.name]
 
 
 @pytest.mark.parametrize("has_timeline", [False, True])
