@@ -4,7 +4,7 @@ Invariant: the newest backup is taken unasked only if no other one may have writ
 that of the names, which rises even when a clock was set back.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 import click
@@ -43,7 +43,7 @@ def choose_backup(
     rivals = [] if name else series.rivals(among, chosen)
     if rivals:
         _refuse_choice(source, readable, [chosen, *rivals])
-    echo(f"taking {described(readable, chosen)}", err=True)
+    echo(f"taking {described(series_ids([*readable, chosen]), chosen)}", err=True)
     return chosen
 
 
@@ -63,9 +63,9 @@ def series_ids(manifests: Sequence[Manifest]) -> dict[str, str]:
     return {each.name: series_id for series_id, backups in series.grouped(manifests).items() for each in backups}
 
 
-def described(manifests: Sequence[Manifest], backup: Manifest) -> str:
-    series_id = series_ids(manifests if backup in manifests else [*manifests, backup])[backup.name]
-    whose = _whose(backup, series_id)
+def described(ids: Mapping[str, str], backup: Manifest) -> str:
+    """`ids`: as `series_ids` returns them."""
+    whose = _whose(backup, ids[backup.name])
     return f"backup {backup.name} of {whose} ({counted(backup.objects_count, 'object')}, {local_time(backup.taken_at)})"
 
 
@@ -94,10 +94,10 @@ def _first_intact(place: Place, source: str, names: Sequence[str], *, skips_dama
 
 
 def _refuse_choice(source: str, manifests: Sequence[Manifest], lasts: Sequence[Manifest]) -> None:
-    echo(*(described(manifests, each) for each in lasts[:_SERIES_SHOWN]), err=True)
-    clusters_count, ids = len({each.cluster_id for each in lasts}), series_ids(manifests)
+    clusters_count, ids = len({each.cluster_id for each in lasts}), series_ids([*manifests, *lasts])
+    echo(*(described(ids, each) for each in lasts[:_SERIES_SHOWN]), err=True)
     what = f"{clusters_count} clusters" if clusters_count > 1 else f"{len(lasts)} histories of one cluster"
-    is_one_series = len({ids.get(each.name) for each in lasts}) == 1
+    is_one_series = len({ids[each.name] for each in lasts}) == 1
     flags = "--backup NAME" if is_one_series else "--series ID or --backup NAME"
     hint = f"choose with {flags}; `mys3d backup list FROM` shows all"
     raise Failure(f"{source} has backups of {what}, so the newest one may not be the right one", hint, Exit.REFUSED)

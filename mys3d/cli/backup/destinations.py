@@ -149,7 +149,8 @@ def said_removal(removal: Removal, what: str, place: Place) -> dict[str, object]
     names = ", ".join(removal.removed) or "no backup"
     keeps_versions = bool(removal.removed or removal.removed_bytes) and place.keeps_versions()
     if removal.waits_for:
-        echo(f"{what}: {names}; the next run frees the space: {removal.waits_for} is running there", err=True)
+        why = f"{removal.waits_for} is running there"
+        echo(f"{what}: {names}; the next run with --keep frees the space: {why}", err=True)
     elif not (removal.removed or removal.removed_bytes):
         echo(f"{what}: nothing", err=True)
     else:

@@ -8,8 +8,8 @@ import json
 import click
 
 from mys3d.backup import retention
-from mys3d.backup.manifests import backups_in
-from mys3d.cli.backup.choosing import described, series_named
+from mys3d.backup.manifests import backups_in, manifests_in
+from mys3d.cli.backup.choosing import described, series_ids, series_named
 from mys3d.cli.backup.destinations import backup_names, failing_plainly, place_of, said_removal
 from mys3d.cli.calling import confirm
 from mys3d.cli.failure import Exit, Failure
@@ -27,8 +27,8 @@ from mys3d.messages.units import counted
 def prune(source: str, series: str | None, which: str | None, dry_run: bool, yes: bool, as_json: bool) -> None:
     """Remove a series of backups, or one backup, and free the space.
 
-    A cluster that was restored, recovered, cloned or rolled back begins a new series, and --keep leaves the old one
-    alone. Verify the backups that stay first. Needs no cluster and no secret key.
+    A cluster begins a new series after a restore or a recovery, or when it finds a backup of another history there,
+    and --keep leaves the old one alone. Verify the backups that stay first. Needs no cluster and no secret key.
     """
     if bool(series) == bool(which):
         raise Failure("expected either --series ID or --backup NAME", "`mys3d backup list FROM` shows both", Exit.USAGE)
@@ -37,13 +37,18 @@ def prune(source: str, series: str | None, which: str | None, dry_run: bool, yes
         all_names, readable = backup_names(place, source, which), backups_in(place).readable
         chosen = series_named(readable, series) if series else [each for each in readable if each.name == which]
         names = [which] if which else [each.name for each in chosen]
-        echo(*([described(readable, each) for each in chosen] or [f"backup {which}, which cannot be read"]), err=True)
-        left_count = len(all_names) - len(names)
-        echo(f"{counted(left_count, 'other backup')} would stay" if left_count else "NO BACKUP WOULD STAY", err=True)
+        ids, staying = series_ids(readable), set(all_names) - set(names)
+        echo(*([described(ids, each) for each in chosen] or [f"backup {which}, which cannot be read"]), err=True)
+        echo(f"{counted(len(staying), 'other backup')} would stay" if staying else "NO BACKUP WOULD STAY", err=True)
+        if staying and not any(each.has_blobs and not each.lost for each in readable if each.name in staying):
+            echo("NONE OF THEM IS COMPLETE: `mys3d backup list FROM` shows their contents", err=True)
         if dry_run:
             echo(json.dumps({"removed": names}) if as_json else "nothing was removed")
             return
         confirm(f"remove {counted(len(names), 'backup')}?", yes)
+        if not staying <= set(manifests_in(place)):  # the question may have been open for long
+            message = "a backup that was to stay has been removed meanwhile, so nothing was removed"
+            raise Failure(message, "run the command again", Exit.REFUSED)
         facts = said_removal(retention.remove_backups(place, names), "removed", place)
     if as_json:
         echo(json.dumps(facts))

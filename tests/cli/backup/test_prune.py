@@ -4,9 +4,12 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from mys3d.backup.lock import locked
 from mys3d.backup.manifests import manifests_in
 from mys3d.backup.places import Folder
+from mys3d.backup.retention import remove_backups
 from mys3d.cli.failure import Exit
 from tests.cli.backup.test_choosing import vault
 
@@ -29,3 +32,24 @@ def test_nothing_is_removed_beside_a_backup_of_newer_software(mys3d: Any, tmp_pa
     source = vault(tmp_path, {}, {"level": 99})
     assert mys3d("backup", "prune", source, "--backup", "1", "--yes").exit_code == Exit.FAILED
     assert manifests_in(Folder(source)) == ["1", "2"]
+
+
+def test_backups_that_cannot_restore_all_objects_are_no_reassurance(mys3d: Any, tmp_path: Path) -> None:
+    source = vault(tmp_path, {}, {"has_blobs": False}, {"lost": ("00",)})
+    assert "NONE OF THEM IS COMPLETE" in mys3d("backup", "prune", source, "--backup", "1", "--dry-run").stderr
+    assert "NONE OF THEM IS COMPLETE" not in mys3d("backup", "prune", source, "--backup", "2", "--dry-run").stderr
+
+
+def test_nothing_is_removed_if_the_backup_that_was_to_stay_is_gone_after_the_question(
+    mys3d: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = vault(tmp_path, {}, {})
+    monkeypatch.setattr("mys3d.cli.backup.prune.confirm", lambda *_: remove_backups(Folder(source), ["1"]))
+    assert mys3d("backup", "prune", source, "--backup", "2").exit_code == Exit.REFUSED
+    assert manifests_in(Folder(source)) == ["2"]
+
+
+def test_the_hint_names_the_run_that_frees_the_space(mys3d: Any, tmp_path: Path) -> None:
+    source = vault(tmp_path, {}, {})
+    with locked(Folder(source), "copying"):
+        assert "next run with --keep frees" in mys3d("backup", "prune", source, "--backup", "1", "--yes").stderr
