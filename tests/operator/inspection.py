@@ -118,7 +118,7 @@ def _inspect_scheduled_snapshots(world: World, machine: Machine) -> None:
     count_periods(world, shelf)
     for period, series in shelf.series.items():
         for name in sorted(name for name in listed.keys() - shelf.names if listed[name]["schedule"] == period):
-            series.add(name, holdings.copy(), not shelf.is_doubtful, not world.is_time_confirmed)
+            series.add(name, holdings.copy(), not shelf.is_doubtful)
         world.judge.see_series("snapshot", series, listed)
         for name, member in series.members.items():
             if series.may_lose(member) or member.holdings is None:
@@ -159,10 +159,10 @@ def inspect_backups(world: World, destination: str, maker: str, holdings: Holdin
     for name in new:
         if holdings is not None and name == new[-1]:
             own.made_count = max(own.made_count, own.runs_count - 1)  # it was awaited, so no earlier run is left
-            own.add(name, holdings, not shelf.is_doubtful, not world.is_time_confirmed)
+            own.add(name, holdings, not shelf.is_doubtful)
         else:
             recent = world.judge.since(shelf.looked_at - RUN_SECONDS) if maker == world.cluster else None
-            own.add(name, recent, not shelf.is_doubtful, not world.is_time_confirmed)
+            own.add(name, recent, not shelf.is_doubtful)
     for cluster, series in shelf.series.items():
         world.judge.see_series(f"in {destination}, {cluster}'s backup", series, names)
     shelf.names, shelf.looked_at, shelf.is_doubtful = names, world.site.now(), not world.has_right_clocks

@@ -84,7 +84,6 @@ class Kept:
     holdings: Holdings | None  # None: the judge did not follow the cluster that made it
     run: int  # the number of the run that made it
     extras_count: int = 0  # later members of its series for which no run was due
-    is_provisional: bool = False  # made after a gap that is still unconfirmed, and so like one of a wrong clock
 
 
 @dataclass(slots=True)
@@ -100,23 +99,18 @@ class Series:
     made_count: int = 0
     members: dict[str, Kept] = field(default_factory=dict)
 
-    def add(self, name: str, holdings: Holdings | None, is_promised: bool, is_provisional: bool = False) -> None:
+    def add(self, name: str, holdings: Holdings | None, is_promised: bool) -> None:
         if is_promised and self.made_count < self.runs_count:
             self.made_count += 1
         else:
             for member in self.members.values():
                 member.extras_count += 1
         if is_promised:
-            self.members[name] = Kept(holdings, self.made_count, is_provisional=is_provisional)
+            self.members[name] = Kept(holdings, self.made_count)
 
     def may_lose(self, member: Kept) -> bool:
         later_count = self.runs_count - member.run
-        has_reason = later_count >= 1 or member.is_provisional
-        return self.keep is not None and has_reason and later_count + member.extras_count >= self.keep
-
-    def confirm(self) -> None:
-        for member in self.members.values():
-            member.is_provisional = False
+        return self.keep is not None and later_count >= 1 and later_count + member.extras_count >= self.keep
 
 
 @dataclass

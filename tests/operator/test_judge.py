@@ -95,16 +95,6 @@ def test_a_kept_member_gives_way_only_to_runs_that_were_due(
     assert court.breaches == ([] if may_go else [Promise.KEPT])
 
 
-def test_what_was_made_in_unconfirmed_time_gives_way_to_any_run_until_the_confirmation() -> None:
-    series = Series(1, runs_count=1)
-    series.add("after a gap", Holdings(), is_promised=True, is_provisional=True)
-    assert not series.may_lose(series.members["after a gap"])
-    series.add("under a wrong clock", Holdings(), is_promised=False)
-    assert series.may_lose(series.members["after a gap"])
-    series.confirm()
-    assert not series.may_lose(series.members["after a gap"])
-
-
 def test_a_week_begins_on_monday() -> None:
     monday = 4 * DAY  # 5 January 1970
     assert PERIODS["weekly"](monday - 1) != PERIODS["weekly"](monday) == PERIODS["weekly"](monday + 7 * DAY - 1)

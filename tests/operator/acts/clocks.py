@@ -49,9 +49,6 @@ def correct_the_clocks(world: World) -> None:
 def confirm_the_time(world: World) -> None:
     world.is_time_confirmed = True  # a release without the command has nothing to confirm
     world.ask("clock", "confirm", "--yes")
-    for shelf in world.shelves:
-        for series in shelf.series.values():
-            series.confirm()
     world.site.wait(4)
 
 
