@@ -1,7 +1,7 @@
 """Which runs of a series are outdated when the newest few are kept: backups, or the snapshots of a period.
 
 Invariant: nothing goes for the sake of a run that is dated before it, and jumps of the clock do not make a series
-rotate faster than its schedule. A run that such a jump caused does not count, and replaces only its like.
+rotate faster than its schedule. A run that such a jump caused does not count, and replaces none at once.
 """
 
 from collections.abc import Sequence
@@ -18,29 +18,42 @@ class Dates(NamedTuple):
     date: int
     counted: int = 0  # by the cluster's counted time; 0: the clock was believed
 
+    @property
+    def time(self) -> int:
+        return self.counted or self.date
+
 
 def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
     """Which of these runs, oldest first, a jump of the clock has not brought forward."""
-    spacing_ms = period_ms - min(period_ms // _PERIODS_PER_DELAY, limits.clock_gap_ms_max)
+    # A date that was ahead of the counted time is believed once that has reached it, as after a confirmation.
+    runs = [Dates(run.date) if run.counted <= run.date <= runs[-1].time else run for run in runs]
     counts: list[bool] = []
-    last: int | None = None  # the counted time of the last run that was on schedule
+    last: int | None = None  # the time of the last run that was on schedule
     for before, run in zip((None, *runs), runs, strict=False):
         is_near_jump = bool(run.counted) or (before is not None and bool(before.counted))
-        is_on_schedule = last is None or not is_near_jump or abs((run.counted or run.date) - last) >= spacing_ms
-        last = (run.counted or run.date) if is_on_schedule else last
+        is_on_schedule = last is None or not is_near_jump or _is_period(abs(run.time - last), period_ms)
+        last = run.time if is_on_schedule else last
         counts.append(is_on_schedule)
     return counts
 
 
 def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: int) -> list[int]:
-    """The positions of those runs, oldest first, that may go. `now`: the date of the present run."""
+    """The positions of those runs, oldest first, that may go. `now`: the date of the present run.
+
+    The newest stay whether or not they count, since their dates may be right. So does one that has not had its period.
+    """
     counts = on_schedule(runs, period_ms)
     past = [position for position, run in enumerate(runs) if run.date <= now]
     kept = {*past[-kept_count:], *[position for position in past if counts[position]][-kept_count:]}
-    return [position for position in past if position not in kept]
+    old = (position for position in past if position not in kept)
+    return [each for each in old if counts[each] or _is_period(abs(runs[-1].time - runs[each].time), period_ms)]
 
 
 def oldest_extra(runs: Sequence[Dates], period_ms: int, now: int) -> list[int]:
     """The position of the run that can be missed most easily when there is no room: one that does not count."""
     counts = on_schedule(runs, period_ms)
     return [position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now][:1]
+
+
+def _is_period(elapsed_ms: int, period_ms: int) -> bool:
+    return elapsed_ms >= period_ms - min(period_ms // _PERIODS_PER_DELAY, limits.clock_gap_ms_max)

@@ -17,9 +17,11 @@ def days(*runs):
     [
         pytest.param(days(1, 2), 2, [], id="not full"),
         pytest.param(days(1, 2, 2.001, 2.002), 2, [0, 1], id="runs on request count"),
-        pytest.param(days(1, (900, 1.1), (1800, 1.2)), 1, [1], id="boots ahead replace only each other"),
+        pytest.param(days(1, (900, 1.1), (1800, 1.2)), 1, [], id="boots ahead"),
+        pytest.param(days(1, (900, 1.1), (1800, 1.2), (1801, 2.2)), 1, [0, 1, 2], id="a period later"),
+        pytest.param(days(1, (9, 1.1), (900, 9.1)), 1, [0], id="a date that was confirmed counts"),
         pytest.param(days(1, (900, 1.1), 1.2), 1, [], id="and the run after the correction"),
-        pytest.param(days(1, (900, 1.1), 1.2, 2), 1, [0, 2], id="the run of the future stays"),
+        pytest.param(days(1, (900, 1.1), 1.2, 2.2), 1, [0, 2], id="the run of the future stays"),
         pytest.param(days(1, (900, 1.1), (901, 2.1), (902, 3.095)), 2, [0, 1], id="by running time"),
         pytest.param(days(5, 6, 1), 1, [], id="dated before the others"),
     ],

@@ -192,7 +192,7 @@ async def test_a_machine_that_runs_two_hours_a_day_without_a_time_source_goes_on
         await site.boot(off_ms=22 * HOUR)
         await site.registry.propose(SweepSnapshots(site.bucket))
     assert site.snapshots()[-1] == "daily-2016-01-09"
-    assert len(site.snapshots()) <= 2 * daily
+    assert len(site.snapshots()) < limits.snapshots_max
 
 
 @pytest.mark.parametrize("error_ms", [3 * YEAR, 8 * DAY, -400 * DAY])
