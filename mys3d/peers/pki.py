@@ -54,7 +54,10 @@ def cluster_of(authority_pem: bytes) -> bytes:
     names = x509.load_pem_x509_certificate(authority_pem).subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     if len(names) != 1:
         raise ValueError(f"an authority has one common name, found {len(names)}")
-    return bytes.fromhex(str(names[0].value).removeprefix(f"{DOMAIN} cluster "))
+    name, prefix = str(names[0].value), f"{DOMAIN} cluster "
+    if not name.startswith(prefix):
+        raise ValueError("the authority is not that of a cluster")
+    return bytes.fromhex(name.removeprefix(prefix))
 
 
 def new_request(node: NodeId, key_pem: bytes) -> bytes:

@@ -112,3 +112,10 @@ def test_members_connect_although_a_wrong_clock_has_dated_their_certificates(tmp
     client.do_handshake()
     server.do_handshake()
     assert pki.node_of(server.getpeercert(binary_form=True)) == room.A
+
+
+def test_an_authority_whose_name_only_looks_like_an_id_is_not_that_of_a_cluster(room):
+    key, name = rsa.generate_private_key(65537, 2048), x509.Name.from_rfc4514_string("CN=CA")
+    certificate = pki._builder(name, name, key.public_key(), room.NOW).sign(key, hashes.SHA256())
+    with pytest.raises(ValueError, match="not that of a cluster"):
+        pki.cluster_of(certificate.public_bytes(serialization.Encoding.PEM))
