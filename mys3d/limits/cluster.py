@@ -104,7 +104,7 @@ clock_ask_seconds: Final = 5.0  # The timeout for asking systemd whether the clo
 clock_uncommitted_ms_max: Final = 60_000  # A node that stops after a longer time without entries commits the time.
 clock_stop_seconds: Final = 1.0  # How long it waits for that.
 clock_set_after_ms_max: Final = 24 * 3600 * 1000  # A clock that jumps ahead so soon after a start may have been behind.
-clock_corrections_max: Final = 8  # Periods of dates that were given too early. Beyond that, the oldest two are merged.
+clock_corrections_max: Final = 16  # Periods of dates that were given too early. Beyond that, two are merged.
 clock_late_lock_ms_max: Final = 24 * 3600 * 1000  # A default retention that would end later than this is refused.
 apply_slice_seconds: Final = 0.002  # The applier yields to the loop after this long.
 # The clock skew between two nodes that status reports. A proposal also takes time to reach the leader.

@@ -5,6 +5,7 @@ rotate faster than its schedule. A run that such a jump caused does not count, a
 """
 
 from collections.abc import Sequence
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from mys3d import limits
@@ -25,8 +26,9 @@ class Dates(NamedTuple):
 
 def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
     """Which of these runs, oldest first, a jump of the clock has not brought forward."""
-    # A date that was ahead of the counted time is believed once that has reached it, as after a confirmation.
-    runs = [Dates(run.date) if run.counted <= run.date <= runs[-1].time else run for run in runs]
+    # A date that was ahead is believed once the counted time has reached it, unless the clock has gone back since.
+    bounds = list(accumulate((min(run.date, runs[-1].time) for run in reversed(runs)), min))[::-1]
+    runs = [Dates(run.date) if run.counted <= run.date <= most else run for run, most in zip(runs, bounds, strict=True)]
     counts: list[bool] = []
     last: int | None = None  # the time of the last run that was on schedule
     for before, run in zip((None, *runs), runs, strict=False):
@@ -49,10 +51,10 @@ def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: int) -
     return [each for each in old if counts[each] or _is_period(abs(runs[-1].time - runs[each].time), period_ms)]
 
 
-def oldest_extra(runs: Sequence[Dates], period_ms: int, now: int) -> list[int]:
-    """The position of the run that can be missed most easily when there is no room: one that does not count."""
+def extras(runs: Sequence[Dates], period_ms: int, now: int) -> list[int]:
+    """The positions of the earlier runs that do not count, which go first when there is no room."""
     counts = on_schedule(runs, period_ms)
-    return [position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now][:1]
+    return [position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now]
 
 
 def _is_period(elapsed_ms: int, period_ms: int) -> bool:

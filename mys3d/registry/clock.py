@@ -74,12 +74,21 @@ def _corrected(row: NowRow, wall: Instant) -> tuple[Correction, ...]:
     step_ms = wall - row.reading.counted
     every = [*row.corrections, *([Correction(*row.early, step_ms)] if row.early else [])]
     every = [each._replace(step_ms=min(each.step_ms, wall - each.first)) for each in every]
-    every = [each for each in every if each.step_ms > 0]
+    every = sorted(each for each in every if each.step_ms > 0)
     if len(every) > limits.clock_corrections_max:
-        one, other = every[:2]
-        merged = min(one.first, other.first), max(one.last, other.last), max(one.step_ms, other.step_ms)
-        every[:2] = [Correction(*merged)]
+        position = min(range(len(every) - 1), key=lambda each: _delay_of_merging(*every[each : each + 2]))
+        every[position : position + 2] = [_merged(*every[position : position + 2])]
     return tuple(every)
+
+
+def _merged(one: Correction, other: Correction) -> Correction:
+    return Correction(one.first, max(one.last, other.last), max(one.step_ms, other.step_ms))
+
+
+def _delay_of_merging(one: Correction, other: Correction) -> int:
+    """How many dates would end late, times by how much."""
+    whole, first, second = ((each.last - each.first) * each.step_ms for each in (_merged(one, other), one, other))
+    return whole - first - second
 
 
 def _move(tx: Transaction, before: NowRow, after: NowRow, reading: Reading, date: Instant) -> NowRow:

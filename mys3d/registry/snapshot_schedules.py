@@ -16,9 +16,9 @@ from mys3d import limits
 from mys3d.config.local_time import ZONE_NAME
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, Instant
-from mys3d.model.rotation import Dates, oldest_extra, outdated
+from mys3d.model.rotation import Dates, extras, outdated
 from mys3d.model.snapshot_schedules import HOUR_MS, Locks, Period, Retention, ScheduleSettings, SnapshotSchedule
-from mys3d.model.snapshots import fault_of_lock
+from mys3d.model.snapshots import Snapshot, fault_of_lock
 from mys3d.registry import buckets, faults, keys, mass_changes, snapshot_locks, snapshots
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, Outcome
@@ -189,8 +189,11 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
         if period not in schedule.due(time, self.offset_ms):
             return Applied(at.index)
         name = period.snapshot_name(time, self.offset_ms)
-        if schedule.time_zone and period is Period.HOURLY:
+        holder = snapshots.find(tx, self.bucket, name)
+        if (schedule.time_zone and period is Period.HOURLY) or (holder is not None and holder.counted_at):
             name = _unused_name(tx, self.bucket, name)
+        if at.reading is not None and len(snapshots.of_bucket(tx, self.bucket)) >= limits.snapshots_max:
+            _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))  # their locks may have ended
         outcome = CreateSnapshot(self.bucket, name, period.value).apply(tx, at)
         if isinstance(outcome, Rejected) and outcome.reason is not Reason.NAME_TAKEN:  # taken: it has its snapshot
             schedule = replace(schedule, trouble=outcome.detail, failing_since=schedule.failing_since or time)
@@ -204,7 +207,8 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
 
 
 def _unused_name(tx: Transaction, bucket: BucketId, name: str) -> str:
-    """A local hour comes again when daylight saving ends, or the schedule gets another zone."""
+    """A local hour comes again when daylight saving ends, or the schedule gets another zone. Any period does
+    after a boot with the clock ahead."""
     names = (f"{name}-{number}" if number > 1 else name for number in count(1))
     return next(each for each in names if snapshots.find(tx, bucket, each) is None)
 
@@ -243,11 +247,15 @@ def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period
     own = [snapshot for snapshot in present if snapshot.schedule == period]
     needed = (*snapshots.in_use(tx, bucket), *(each.id for each in mass_changes.held(tx, bucket, present)))
     dates = [Dates(each.created_at, each.counted_at) for each in own]
-    positions = outdated(dates, kept_count, period.hours * HOUR_MS, at.now)
-    if not positions and len(present) >= limits.snapshots_max - len(Period):  # the next ones must find room
-        positions = oldest_extra(dates, period.hours * HOUR_MS, at.now)
-    old = (own[position] for position in positions)
-    if expired := [each for each in old if each.id not in needed and each.locked_until <= at.trusted]:
+
+    def unprotected(positions: list[int]) -> list[Snapshot]:
+        chosen = (own[position] for position in positions)
+        return [each for each in chosen if each.id not in needed and each.locked_until <= at.trusted]
+
+    expired = unprotected(outdated(dates, kept_count, period.hours * HOUR_MS, at.now))
+    if not expired and len(present) >= limits.snapshots_max - len(Period):  # the next ones must find room
+        expired = unprotected(extras(dates, period.hours * HOUR_MS, at.now))[:1]
+    if expired:
         snapshots.delete(tx, bucket, expired)
 
 

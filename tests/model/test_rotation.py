@@ -28,3 +28,8 @@ def days(*runs):
 )
 def test_which_runs_go(runs, kept_count, positions):
     assert outdated(runs, kept_count, DAY, runs[-1].date) == positions
+
+
+def test_the_runs_of_wrong_boots_do_not_count_when_their_dates_have_come():
+    runs = days(9, 10, (13, 10.01), 10.02, (13.03, 10.03), 10.04, 11, 12, 13, 14)
+    assert outdated(runs, 5, DAY, 14 * DAY) == [0, 2, 3, 4]

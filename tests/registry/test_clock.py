@@ -181,6 +181,38 @@ async def test_corrections_are_bounded_and_none_gets_smaller(site):
     assert (len(corrections), time_for(date, 0, corrections)) == (limits.clock_corrections_max, -30 * DAY)
 
 
+async def test_one_long_stop_does_not_delay_what_is_written_after_it(site):
+    for off_ms in (2 * YEAR, *[12 * HOUR] * 3 * limits.clock_corrections_max):
+        await site.boot(-off_ms, off_ms=off_ms)
+        await site.run(30_000)
+        await site.synchronize()
+        await site.run(12 * HOUR)
+    corrections = entries.clock(site.registry.view()).corrections
+    assert [each.step_ms for each in corrections if each.last > NOW + YEAR] == [12 * HOUR] * (len(corrections) - 1)
+
+
+async def test_a_schedule_whose_locks_have_filled_the_bucket_goes_on_when_they_have_ended(site, monkeypatch):
+    monkeypatch.setattr(limits, "snapshots_max", 16)
+    counts = SetSnapshotSchedule(site.bucket, daily=3)
+    await site.registry.propose(SetProtectedSchedule(counts, (None, 3 * DAY // 1000, None), alarm_percent=0))
+    for _ in range(20):
+        await site.run(HOUR)
+        await site.boot(off_ms=23 * HOUR)
+    assert len(site.snapshots()) == 16
+    await site.synchronize()
+    await site.run(4 * DAY)
+    assert site.snapshots()[-1] == "daily-2015-11-14"
+
+
+async def test_a_boot_ahead_does_not_take_the_place_of_a_later_snapshot(site):
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, daily=9))
+    await site.run(0)
+    await site.boot(2 * DAY)
+    await site.boot()
+    await site.run(2 * DAY)
+    assert site.snapshots() == ["daily-2015-10-21", "daily-2015-10-23", "daily-2015-10-23-2"]
+
+
 @pytest.mark.parametrize("daily", [3, 20])
 async def test_a_machine_that_runs_two_hours_a_day_without_a_time_source_goes_on_taking_snapshots(
     site, monkeypatch, daily
