@@ -41,6 +41,7 @@ _DISPENSABLE: Final = (
     keys.BODIES, keys.COMPLETED, keys.COMPLETED_AT, keys.DEAD_BODIES, keys.EXTENTS, keys.LEFTOVERS, keys.LIVE, keys.NOW,
     keys.NULLS, keys.PART_TABLES, keys.PARTS, keys.REFERENCES, keys.SETTINGS, keys.TRASH, keys.TRASH_QUEUE,
     keys.LINKS, keys.SAVED, keys.UNFINISHED, keys.UPLOADS, keys.VERSIONS, keys.APPENDS,
+    keys.HISTORY,  # the restore begins a new one
 )  # fmt: skip
 _ESSENTIAL: Final = [
     table
