@@ -138,6 +138,9 @@ def _need(call: type[calls.Request[object]], bucket: str) -> Need:
 async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> SnapshotInfo:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT, SNAPSHOT_PROTECTED), Unavailable, OutcomeUnknown."""
     bucket, snapshot = await _chosen(ports, request)
+    now = ports.registry.time()
+    if now.offset_ms > 0 and now.trusted < snapshot.locked_until <= now.wall:  # the rule would name a past date
+        raise Rejected(Reason.SNAPSHOT_PROTECTED, Message("clock.still-locked", name=snapshot.name))
     await ports.registry.propose(DeleteSnapshot(bucket.id, snapshot.name, snapshot.id))
     return _info(bucket, snapshot, ports.registry.time())
 
@@ -232,6 +235,7 @@ def _of_bucket(reader: Reader, bucket: Bucket, now: Reading) -> BucketSnapshots:
 def _info(bucket: Bucket, snapshot: Snapshot, now: Reading, *, is_held: bool = False) -> SnapshotInfo:
     details = (snapshot.objects_count, snapshot.bytes_count, snapshot.schedule, bucket_name_of(bucket, snapshot))
     # A pending lock ends after its running time, whether or not the clock turns out to be right.
-    ahead_ms = now.wall - now.trusted if snapshot.pending_lock_ms else 0
-    locked_until = snapshot.locked_until + ahead_ms if snapshot.locked_until > now.trusted else 0
+    left_ms = min(snapshot.pending_lock_ms, snapshot.locked_until - now.trusted)
+    until = max(snapshot.locked_until, now.wall + left_ms if left_ms else 0)
+    locked_until = until if snapshot.locked_until > now.trusted else 0
     return SnapshotInfo(bucket.name, snapshot.name, snapshot.id, snapshot.created_at, *details, locked_until, is_held)

@@ -3,6 +3,7 @@
 import pytest
 
 from mys3d.admin import calls
+from mys3d.admin.buckets.snapshots import create_snapshot, delete_snapshot, list_snapshots, lock_snapshot
 from mys3d.admin.topology.clock import confirm_clock, show_clock
 from mys3d.errors import Rejected, S3Error
 from tests.jumping import DAY, YEAR, site  # noqa: F401 # a fixture
@@ -32,3 +33,14 @@ async def test_an_access_key_cannot_confirm(site):
         await confirm_clock(site.ports, calls.ConfirmClock(), caller=object())
     assert site.registry.time().offset_ms == YEAR
     assert calls.CALLS["clock-confirm"].is_local
+
+
+async def test_while_the_time_is_unconfirmed_a_snapshot_shows_the_end_that_a_confirmation_gives_it(site):
+    await create_snapshot(site.ports, calls.CreateSnapshot("vault", "audit", 20 * DAY // 1000))
+    await site.boot(off_ms=30 * DAY)
+    with pytest.raises(Rejected, match="time is unconfirmed"):
+        await delete_snapshot(site.ports, calls.DeleteSnapshot("vault", "audit"))
+    shown = (await lock_snapshot(site.ports, calls.LockSnapshot("vault", "audit", DAY // 1000))).locked_until
+    await site.synchronize()
+    (listed,) = (await list_snapshots(site.ports, calls.ListSnapshots("vault"))).buckets
+    assert shown == listed.snapshots[0].locked_until == site.clock.now() + DAY
