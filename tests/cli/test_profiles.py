@@ -15,8 +15,8 @@ from mys3d.cli.root import root
 
 NAS = Profile("nas", "http://127.0.0.1:1", "KEY", "the-secret")
 ONLY_HERE = re.compile(
-    r"start|server|join|dev.*|restore|recover|backup|backup (list|verify)|export|config check|service.*|bench.*"
-    r"|kubernetes.*|profile.*|completion|version|help|snapshot release"
+    r"start|server|join|dev.*|restore|recover|backup|backup (list|verify|prune)|export|config check|service.*|bench.*"
+    r"|kubernetes.*|profile.*|completion|version|help|snapshot release|clock confirm"
 )
 
 

@@ -41,7 +41,7 @@ class NoMajority:
 
 @pytest.fixture
 async def verdicts() -> Verdicts:
-    registry = MemoryCluster([NODE]).registry(NODE)
+    registry = MemoryCluster().registry(NODE)
     unused: Any = None
     paper: Any = None
     ports = Ports(NODE, registry, MemoryBlobs(), unused, FakeClock(), unused)

@@ -240,7 +240,7 @@ async def test_silent_strangers_do_not_keep_members_out(pair, cluster, room, is_
     await trio.testing.wait_all_tasks_blocked(0.01)
     back = await cluster.start(room.B, former_port)
     back.set_members([cluster.member(room.A), cluster.member(room.B)])
-    await room.until(lambda: back.reachable(room.A), 5)  # half of what a handshake may take
+    await room.until(lambda: back.reachable(room.A), seconds=5)  # half of what a handshake may take
     for stream in streams:
         await stream.aclose()
 

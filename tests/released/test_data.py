@@ -39,6 +39,8 @@ def open_directory(release: Release, name: str, folder: Path) -> Iterator[Opened
     first_key = (node.data / "cluster.key").read_bytes()
     try:
         start(node)
+        if name == BACKUP:
+            node.say("resume")
         keys = document["keys"]
         yield Opened(release, node, keys, document, answers(node, keys, release != FIRST), first_key)
     finally:

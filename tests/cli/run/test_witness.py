@@ -11,7 +11,7 @@ from tests.free_ports import free_port_run
 def join(mys3d, tmp_path, monkeypatch):
     """Type `mys3d join`; returns the result, and whether a witness and the setting were asked for."""
     asked = []
-    monkeypatch.setattr(start, "_serve", lambda _, joining, *__: asked.extend(joining.args[-2:]))
+    monkeypatch.setattr(start, "_serve", lambda _, joining, *__: asked.extend(joining.args[-3:-1]))
     place = ("--data", tmp_path / "new", "--bind", "127.0.0.1", "--port", free_port_run(1))
     return lambda *words: (mys3d("join", "token", *words, *place), asked)
 
