@@ -20,7 +20,11 @@ with_last_release = pytest.mark.parametrize("release", RELEASES[-1:], indirect=T
 each_scenario = pytest.mark.parametrize("name", NAMES)
 
 # A pattern for each intended difference, with the words of the changelog that announce it.
-CORRECTIONS: dict[str, str] = {}
+CORRECTIONS = {
+    r'.*disk.add .* /json/notes: was \[("[^"]*")\], is \[\1, "objects move to the new disk without a second': (
+        "did not say that objects leave a RAID"
+    ),
+}
 # The commands of which only refusals are recorded.
 NEVER_SUCCEED = {
     "start|join|dev": "they run until they are stopped, and start the nodes of every scenario",
