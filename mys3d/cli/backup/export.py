@@ -33,7 +33,8 @@ from mys3d.backup.export.inventory import Inventory
 from mys3d.backup.export.plan import NoSuchBucket, NoSuchSnapshot, OtherExport, Plan, Selection
 from mys3d.backup.export.reading import Keys, ObjectReader
 from mys3d.backup.export.sources import Source
-from mys3d.backup.format import Secrets
+from mys3d.backup.format import Manifest
+from mys3d.backup.places import Place
 from mys3d.cli.backup.choosing import choose_backup, series_option
 from mys3d.cli.backup.destinations import Telling, at_option, failing_plainly, place_to_salvage, say_plan
 from mys3d.cli.backup.restore import open_secrets
@@ -83,7 +84,7 @@ class _Input:
 
     source: Source
     config: NodeConfig
-    secrets: Secrets | None = None  # of a backup
+    backup: tuple[Place, Manifest] | None = None  # None: the disks of a cluster
 
 
 @click.command()
@@ -168,7 +169,7 @@ def _open_source(stack: ExitStack, inventory: Inventory, texts: Sequence[str], r
         _refuse_overlap(root, [] if "://" in texts[0] else [Path(texts[0]).expanduser()])
         place, config = place_to_salvage(texts[0], options.at), config_of({"config": options.config})
         manifest = choose_backup(place, texts[0], options.which, options.series)
-        return _Input(sources.load_backup(inventory, place, manifest, _warn), config, manifest.secrets)
+        return _Input(sources.load_backup(inventory, place, manifest, _warn), config, (place, manifest))
     paths = [Path(text).expanduser().absolute() for text in texts]
     disks = [(disk, config_of({"data": str(disk), "config": options.config})) for disk in _disks_in(paths)]
     nodes = stack.enter_context(closing(cluster.StoppedNodes(disks, _warn)))
@@ -248,12 +249,13 @@ async def _export(
 
 def _openers(opened: _Input, plan: Plan, options: _Options) -> Sequence[bytes] | None:
     """Root's secret key is asked for only if an object needs it."""
-    if opened.secrets is None or options.no_secret_key or not plan.needs_key_ring():
+    if opened.backup is None or options.no_secret_key or not plan.needs_key_ring():
         return opened.source.openers
+    place, manifest = opened.backup
     if options.dry_run and opened.config.secret_key is None:
-        echo(f"encrypted objects will need the secret key of {opened.secrets.access_key}", err=True)
+        echo(f"encrypted objects will need the secret key of {manifest.secrets.access_key}", err=True)
         return ()
-    return open_secrets(opened.secrets, opened.config.secret_key, "skip the objects that need it: --no-secret-key")[0]
+    return open_secrets(place, manifest, opened.config.secret_key, "skip the objects that need it: --no-secret-key")[0]
 
 
 def _show_plan(plan: Plan, root: Path, free_bytes: int, options: _Options) -> None:

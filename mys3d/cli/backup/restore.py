@@ -19,8 +19,10 @@ from mys3d.backup import restoring, sealing
 from mys3d.backup.blob_list import Left
 from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents
-from mys3d.backup.format import Secrets
-from mys3d.cli.backup.choosing import CHOOSE_ANOTHER, choose_backup, series_option
+from mys3d.backup.format import Manifest
+from mys3d.backup.manifests import backups_in
+from mys3d.backup.places import Place
+from mys3d.cli.backup.choosing import CHOOSE_ANOTHER, ID_CHARS, choose_backup, series_option
 from mys3d.cli.backup.destinations import Telling, at_option, failing_plainly, place_to_salvage, say_plan
 from mys3d.cli.backup.losses import list_file, list_option, losses_of
 from mys3d.cli.backup.resume import say_paused
@@ -84,12 +86,14 @@ def restore(
         if dry_run:
             facts |= _report_losses(contents, list_path)
             echo("the contents of objects were not checked: `mys3d backup verify FROM --read-data` does that", err=True)
+            if not new_secrets:
+                echo("root's secret key was not checked: the restore does that before it writes", err=True)
             echo(json.dumps(facts) if as_json else "nothing was written")
             return
         if facts["missing_blobs"] and not incomplete:
             raise Failure("the backup is not complete", _ACCEPT_LOSS, Exit.REFUSED)
         _refuse_used(config)
-        openers, secret = ([], "") if new_secrets else open_secrets(manifest.secrets, config.secret_key)
+        openers, secret = ([], "") if new_secrets else open_secrets(place, manifest, config.secret_key)
         if new_secrets:
             echo("without the secret key, objects that were encrypted with the key ring cannot be read", err=True)
         confirm(f"make a new cluster in {config.data}?", yes)
@@ -174,9 +178,11 @@ def _advise_on_disks(config: NodeConfig, survive: int) -> None:
     echo(with_data(advice, str(config.data)), err=True)
 
 
-def open_secrets(secrets: Secrets, configured: str | None, if_lost: str = _NEW_SECRETS) -> tuple[list[bytes], str]:
+def open_secrets(
+    place: Place, manifest: Manifest, configured: str | None, if_lost: str = _NEW_SECRETS
+) -> tuple[list[bytes], str]:
     """The key that opens the secrets of the backup, and root's secret key. `if_lost`: what to do without it."""
-    secret = configured
+    secrets, secret = manifest.secrets, configured
     if secret is None:
         if not sys.stdin.isatty():
             hint = f"set MYS3D_ACCESS_KEY and MYS3D_SECRET_KEY; if it is lost, {if_lost}"
@@ -185,5 +191,12 @@ def open_secrets(secrets: Secrets, configured: str | None, if_lost: str = _NEW_S
     openers = sealing.unseal(secrets, secret)
     if openers is None:
         message = f"this is not the secret key that {secrets.access_key} had when the backup was made"
-        raise Failure(message, f"find that one, or {if_lost}", Exit.DENIED)
+        hint = f"find that one, or {if_lost}"
+        if any(each.cluster_id != manifest.cluster_id for each in backups_in(place).readable):
+            hint = (
+                f"this backup is of cluster {manifest.cluster_id.hex()[:ID_CHARS]}, and the destination has others: "
+                f"check --series or --backup with `mys3d backup list FROM`. If the cluster is right, "
+                f"find its key, or {if_lost}"
+            )
+        raise Failure(message, hint, Exit.DENIED)
     return openers, secret

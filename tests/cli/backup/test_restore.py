@@ -5,11 +5,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from mys3d.backup import format as form
 from mys3d.backup import sealing
 from mys3d.backup.contents import Contents
 from mys3d.backup.format import Manifest
+from mys3d.backup.manifests import manifest_of
 from mys3d.backup.places import Folder
 from mys3d.cli.backup import restore
 from mys3d.cli.configuration import config_of
@@ -32,6 +34,7 @@ def backup(tmp_path: Path) -> Path:
 def test_a_dry_run_says_what_is_there_and_writes_nothing(mys3d: Any, backup: Path, tmp_path: Path) -> None:
     result = mys3d("restore", backup, "--data", tmp_path / "new", "--dry-run", "--json")
     assert json.loads(result.stdout)["name"] == "2"
+    assert "secret key was not checked" in result.stderr
     assert not (tmp_path / "new").exists()
     assert mys3d("restore", backup, "--backup", "1", "--dry-run", "--json").exit_code == 0
     assert mys3d("restore", backup, "--backup", "3").exit_code == Exit.NOT_FOUND
@@ -52,6 +55,20 @@ def test_nothing_is_restored_without_the_secret_and_a_yes(
     assert not (tmp_path / "new").exists()
     monkeypatch.setattr(Contents, "find_missing", lambda *_: 1)
     assert "the backup is not complete" in mys3d(*words, "--yes").output
+
+
+def test_a_wrong_key_points_to_the_series_only_among_several_clusters(
+    mys3d: Any, backup: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("MYS3D_ACCESS_KEY", "ROOTKEY")
+    monkeypatch.setenv("MYS3D_SECRET_KEY", "that-of-another-cluster")
+    words = ("restore", backup, "--data", tmp_path / "new", "--backup", "2")
+    assert "--series" not in mys3d(*words).output
+    other = replace(manifest_of(Folder(backup), "2"), name="3", cluster_id=b"d")
+    Folder(backup).put(form.manifest_file("3"), form.write_manifest(other))
+    refused = mys3d(*words)
+    assert refused.exit_code == Exit.DENIED
+    assert refused.output.index("--series") < refused.output.index("--new-secrets")
 
 
 def test_a_node_is_never_restored_over(mys3d: Any, backup: Path, tmp_path: Path) -> None:
