@@ -66,7 +66,7 @@ def test_a_restored_source_replaces_newer_replicas_only_when_asked(link: Link, t
     newer = {"unchanged": b"first", "same": b"Monday"} | dict.fromkeys(("ledger", "report", "repaired"), b"Friday")
     assert ({each["key"] for each in link.settle()}, replicas(link)) == ({"ledger", "report"}, newer)
     link.verify("--repair")
-    assert ({each["key"] for each in link.settle()}, replicas(link)) == ({"ledger", "report", "repaired"}, newer)
+    assert ({each["key"] for each in link.settle()}, replicas(link)) == ({"ledger", "report"}, newer)
     restored.say("replicate", "resync", link.bucket, "--yes")
     assert all(each["reason"].startswith(HELD_BACK) for each in link.settle())
     assert replicas(link) == newer

@@ -79,6 +79,7 @@ class VerifiedPage(msgspec.Struct):
     retained_count: int  # objects that only the target has, where deletions are not replicated
     differences: list[ReplicaDifference]
     cursor: str  # for the next call; empty: this was the last page
+    awaits_resume: bool = False  # the target is paused, so a repair is only queued
 
     @property
     def queued_count(self) -> int:

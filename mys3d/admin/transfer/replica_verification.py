@@ -17,6 +17,7 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.transfer.replication import route_to
 from mys3d.auth.vault import Vault
 from mys3d.duties.replication import probing
+from mys3d.duties.replication.newer_replicas import Finding, explain
 from mys3d.duties.replication.replica_comparison import Kind, compare, compare_bytes
 from mys3d.duties.replication.route import Route, has_customer_key
 from mys3d.errors import Damaged, Reason, Rejected, Unavailable, message_of
@@ -24,7 +25,7 @@ from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.names import ObjectKey, VersionId
 from mys3d.ports import Ports
-from mys3d.registry import faults, listing, replication, versions
+from mys3d.registry import faults, histories, listing, replication, versions
 from mys3d.registry.commands import ResendCopies
 from mys3d.registry.listing import Entry
 from mys3d.registry.replication import Copy, State
@@ -56,6 +57,7 @@ async def verify(ports: Ports, vault: Vault, request: calls.VerifyReplication) -
     page = _Page(route, request)
     following = await (page.compare_versions(cursor) if cursor.token is None else page.find_extras(cursor.token))
     page.result.cursor = "" if following is None else msgspec.json.encode(following).decode()
+    page.result.awaits_resume = histories.is_paused(ports.registry.view(), route.remote.target)
     page.result.differences.sort(key=lambda each: (each.key, each.version))
     return page.result
 
@@ -94,15 +96,15 @@ class _Page:
             )
         )
         spans, following = self._spans(page, cursor)
-        found: list[tuple[Entry, Copy | None, dict[Kind, Message]]] = []
+        found: list[tuple[Entry, Copy | None, Finding]] = []
         async with trio.open_nursery() as nursery:
             for entry, span in spans:
                 nursery.start_soon(self._compare, entry, span, found)
         if self._outage is not None:
             raise self._outage
         await self._registry.barrier()
-        for entry, copy, differences in [each for each in found if self._is_unchanged(*each[:2])]:
-            await self._report(entry, copy, differences)  # a repair changes the copies of newer versions too
+        for entry, copy, finding in [each for each in found if self._is_unchanged(*each[:2])]:
+            await self._report(entry, copy, finding)  # a repair changes the copies of newer versions too
         if following.offset and any(entry.version.id == following.reading for entry, _, _ in found):
             return _Cursor(spans[-1][0].key, following.reading)  # the rest of its bytes would tell nothing new
         return following
@@ -133,18 +135,17 @@ class _Page:
             now = versions.made_at(view, bucket, entry.key, entry.version.id)
         return now == entry.version and self._copy_of(entry) == copy
 
-    async def _compare(
-        self, entry: Entry, span: range, found: list[tuple[Entry, Copy | None, dict[Kind, Message]]]
-    ) -> None:
+    async def _compare(self, entry: Entry, span: range, found: list[tuple[Entry, Copy | None, Finding]]) -> None:
         async with self._requests:
             if self._outage is not None:
                 return
-            copy = self._copy_of(entry)
+            copy, can_repair = self._copy_of(entry), True
             try:
                 differences = self._known_differences(entry, copy)
                 if differences is None:
                     assert copy is not None, "a version without a copy row needs no request"
-                    differences = await self._compare_with_target(entry, copy, span)
+                    if differences := await self._compare_with_target(entry, copy, span):
+                        differences, can_repair = await explain(self._route, entry, copy, differences)
             except Unavailable as error:
                 if not isinstance(error, Refused) or error.is_transient:
                     self._outage = error
@@ -153,7 +154,7 @@ class _Page:
                 cause = message_of(error).received_as(str(error))
                 differences = {Kind.UNREADABLE: Message("replica_differences.unreadable", cause=cause)}
         if differences:
-            found.append((entry, copy, differences))
+            found.append((entry, copy, Finding(differences, can_repair)))
 
     def _known_differences(self, entry: Entry, copy: Copy | None) -> dict[Kind, Message] | None:
         """What the registry tells. None: the target has to be asked."""
@@ -190,9 +191,9 @@ class _Page:
             self.result.read_bytes += len(span)
         return differences
 
-    async def _report(self, entry: Entry, copy: Copy | None, differences: dict[Kind, Message]) -> None:
-        route, is_queued = self._route, False
-        can_repair = not differences.keys() & {Kind.PENDING, Kind.FAILED, Kind.UNREADABLE}
+    async def _report(self, entry: Entry, copy: Copy | None, finding: Finding) -> None:
+        route, differences, is_queued = self._route, finding.differences, False
+        can_repair = finding.can_repair and not differences.keys() & {Kind.PENDING, Kind.FAILED, Kind.UNREADABLE}
         if route.remote.site and copy is not None and copy.remote.state is State.SKIPPED:
             can_repair = False  # a mys3d takes no version beneath a newer one
         if self._request.repair and can_repair:

@@ -27,7 +27,8 @@ def resume(context: click.Context, names: tuple[str, ...], data: str | None, as_
     """Resume replication, events and backups after a restore, a recovery, a copy or a rollback.
 
     Do this only if the cluster replaces its original. NAME is a target or a backup schedule; the default is all that
-    are paused. Changes that would replace a newer replica are held back, and `mys3d replicate status` lists them.
+    are paused. If an earlier change would replace a newer replica, it is held back, and `mys3d replicate status` lists
+    it. `mys3d replicate verify` finds newer replicas that no change concerns.
 
     Exit code 7: a backup schedule stays paused.
     """
@@ -48,7 +49,8 @@ def resume(context: click.Context, names: tuple[str, ...], data: str | None, as_
     elif done or not refused:
         echo(f"resumed {done}" if done else "nothing was paused")
     if resumed.replication:
-        echo(with_data("changes that would replace a newer replica are held back: mys3d replicate status"), err=True)
+        echo(with_data("to see whether any change is held back for a newer replica: mys3d replicate status"), err=True)
+        echo(with_data("an up-to-date target may still be newer; to compare: mys3d replicate verify BUCKET"), err=True)
     for name, why in refused.items():
         echo(f"the backup schedule {name} stays paused: {why}", err=True)
         echo(with_data(f"on the machine that has its destination: mys3d backup schedule resume {name}"), err=True)

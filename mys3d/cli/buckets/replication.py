@@ -33,6 +33,16 @@ _EFFECTS: Final = {
     Feature.TAGS: "objects with tags are copied, and count as failed (--allow-without tags accepts them)",
     Feature.LOCKS: "locked objects are copied, and count as failed (--allow-without locks accepts them)",
 }
+_NEWER: Final = (
+    "replica_differences.newer-version",
+    "replica_differences.newer-marker",
+    "replica_differences.may-be-newer",
+    "replication.held-back",
+)
+_KEEP_NEWER: Final = (
+    "to keep what is newer at the target, upload it here, or delete here what is deleted there; "
+    'see "Fetch newer replicas" in `mys3d help reference/replication`'
+)
 
 
 class _Totals(msgspec.Struct):
@@ -210,7 +220,7 @@ def replicate_verify(
     Exit code 8: there are differences. Without --repair, no object is changed on either side.
     """
     totals = _Totals(bucket, name or bucket)
-    cursor, can_repair = "", False
+    cursor, can_repair, has_newer = "", False, False
     with progress_display(limits.progress_shown_seconds) as show:
         while True:
             request = calls.VerifyReplication(bucket, name or bucket, read_data, repair, cursor)
@@ -220,10 +230,15 @@ def replicate_verify(
                 echo(json_of(each) if as_json else _difference_line(each))
             totals.add(page)
             can_repair |= any(each.can_repair for each in differences)
+            has_newer |= any(each.detail.is_a(*_NEWER) for each in differences)
             show(f"{totals.compared_count:,} versions compared")
             if not (cursor := page.cursor):
                 break
-    echo(*[json_of(totals)] if as_json else _total_lines(totals, can_repair and not repair))
+    lines = [*_total_lines(totals, can_repair and not repair), *([_KEEP_NEWER] if has_newer else [])]
+    if page.awaits_resume and totals.differences_count:
+        paused = "nothing is sent while the target is paused; if this cluster replaces its original"
+        lines.append(with_data(f"{paused}: mys3d resume {totals.target}"))
+    echo(*[json_of(totals)] if as_json else lines)
     context.exit(Exit.DEGRADED if totals.differences_count else Exit.OK)
 
 

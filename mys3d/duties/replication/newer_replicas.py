@@ -7,11 +7,11 @@ Source: docs/decisions/0132.
 """
 
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from mys3d import limits
-from mys3d.duties.replication.remote_bucket import Stored
-from mys3d.duties.replication.replica_comparison import has_bytes_of, has_description_of, tags_there
+from mys3d.duties.replication.remote_bucket import Stored, version_in
+from mys3d.duties.replication.replica_comparison import Kind, has_bytes_of, has_description_of, tags_there
 from mys3d.duties.replication.route import Route, Unsupported, has_customer_key
 from mys3d.messages import Message
 from mys3d.model.locks import Lock
@@ -19,9 +19,17 @@ from mys3d.model.names import ObjectKey, VersionId
 from mys3d.model.objects import Edits, Origin, Version
 from mys3d.registry import histories, replica_status, replicas
 from mys3d.registry.histories import History
-from mys3d.registry.replication import Job, State
+from mys3d.registry.listing import Entry
+from mys3d.registry.replication import Copy, Job, State
 
 HELD_BACK: Final = Message("replication.held-back")
+
+
+class Finding(NamedTuple):
+    """How a version differs from what the target has."""
+
+    differences: dict[Kind, Message]
+    can_repair: bool = True  # False: sending it again would be held back, or would change nothing
 
 
 class NewerReplicas:
@@ -32,10 +40,7 @@ class NewerReplicas:
         self._route, self._job = route, job
         history = histories.current(view)
         self._history: Final = history
-        self._may_overwrite: Final = (
-            history is not None
-            and replica_status.consent_of(view, route.bucket, route.remote.target).overwrites == history.branch.offset
-        )
+        self._may_overwrite: Final = history is not None and _may_overwrite(route, history)
 
     def is_inherited(self) -> bool:
         """True if the job's version is from before the present history, and newer replicas are protected."""
@@ -118,3 +123,39 @@ class NewerReplicas:
             ):
                 return
         raise Unsupported(HELD_BACK)
+
+
+async def explain(route: Route, entry: Entry, copy: Copy, differences: dict[Kind, Message]) -> Finding:
+    """Tell what the former history may have replicated since from damage. It downloads nothing. Raises Unavailable."""
+    key, version, history = entry.key, entry.version, histories.current(route.ports.registry.view())
+    if history is None or version.id > history.resumed_index or (current := await route.remote.stored(key)) is None:
+        return Finding(differences)
+    copy_id = route.version_id(key, version.id, copy)
+    has_copy = bool(copy_id) and await route.remote.stored(key, copy_id) is not None
+    # Even with consent, a mys3d takes no version twice, and only the newest one on top of a later one.
+    is_taken = not route.remote.site or (entry.is_latest and bool(copy_id) and not has_copy)
+    can_overwrite = is_taken and _may_overwrite(route, history)
+    if entry.is_latest and has_copy and current.is_marker:
+        return Finding({Kind.NEWER: Message("replica_differences.newer-marker")}, can_overwrite)
+    if entry.is_latest and has_copy and current.head and (version_in(current.head) or "null") != copy_id:
+        return Finding({Kind.NEWER: Message("replica_differences.newer-version")}, can_overwrite)
+    known = _known_version(route, key, current)
+    is_edited = known == version.id and bool(differences.keys() & {Kind.TAGS, Kind.METADATA})
+    if known is not None and not is_edited:
+        return Finding(differences, not route.remote.site or known < version.id)
+    doubts = {kind: Message("replica_differences.may-be-newer", cause=each) for kind, each in differences.items()}
+    return Finding(doubts, can_overwrite)
+
+
+def _may_overwrite(route: Route, history: History) -> bool:
+    consent = replica_status.consent_of(route.ports.registry.view(), route.bucket, route.remote.target)
+    return consent.overwrites == history.branch.offset
+
+
+def _known_version(route: Route, key: ObjectKey, stored: Stored) -> VersionId | None:
+    """The newest version here that the target's object is, as far as its ETag tells."""
+    newest = replicas.newest_first(route.ports.registry.view(), route.bucket, key)
+    for version in islice(newest, limits.replication_step_max):
+        if version.is_marker == stored.is_marker and (version.is_marker or version.etag == stored.etag):
+            return version.id
+    return None

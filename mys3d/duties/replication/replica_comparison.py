@@ -37,6 +37,7 @@ class Kind(enum.StrEnum):
     TAGS = "tags"
     ENCRYPTION = "encryption"
     KEY = "key"
+    NEWER = "newer"
     PENDING = "pending"
     FAILED = "failed"
     UNREADABLE = "unreadable"

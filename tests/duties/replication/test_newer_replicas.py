@@ -8,8 +8,9 @@ from mys3d.admin.transfer import replica_verification
 from mys3d.admin.transfer import replication as admin
 from mys3d.duties.replication.newer_replicas import HELD_BACK
 from mys3d.ports import HttpAnswer
+from mys3d.s3 import version_ids
 from tests.duties.replication.test_presence import expire
-from tests.sites import ENCRYPTED, Site
+from tests.sites import ENCRYPTED, VERSIONED, Site
 
 sites = tests.sites.sites
 HELD = str(HELD_BACK)
@@ -23,6 +24,14 @@ async def pair(sites, has_versions: bool, **given) -> tuple[Site, Site]:
 async def bodies(site: Site, *keys: str) -> list[bytes | int]:
     answers = [await site.client("GET", f"/photos/{key}") for key in keys]
     return [each.body if each.status == 200 else each.status for each in answers]
+
+
+async def differences(site: Site, *, repair: bool = False) -> dict[str, tuple[str, bool]]:
+    """The template of each key's difference, and whether a repair is offered."""
+    request = calls.VerifyReplication("photos", "b", repair=repair)
+    page = await replica_verification.verify(site.ports, site.client.services.vault, request)
+    assert all(each.is_queued == (repair and each.can_repair) for each in page.differences)
+    return {each.key: (each.detail.id.partition(".")[2], each.can_repair) for each in page.differences}
 
 
 @either_store
@@ -47,7 +56,7 @@ async def test_changes_that_waited_are_held_back_until_the_operator_overwrites(s
 
 
 @either_store
-@pytest.mark.parametrize("way", ["resync", "repair", "add again"])
+@pytest.mark.parametrize("way", ["resync", "add again"])
 async def test_sending_again_leaves_newer_replicas(sites, autojump_clock, has_versions, way):
     a, b = await pair(sites, has_versions)
     await a.put("changed", b"Monday"), await a.put("kept", b"1"), await a.put("kept", b"2")
@@ -57,9 +66,6 @@ async def test_sending_again_leaves_newer_replicas(sites, autojump_clock, has_ve
     await a.resume()
     if way == "resync":
         await admin.resync(a.ports, calls.ResyncReplication("photos", "b"))
-    elif way == "repair":
-        request = calls.VerifyReplication("photos", "b", repair=True)
-        await replica_verification.verify(a.ports, a.client.services.vault, request)
     else:
         await admin.remove(a.ports, calls.RemoveReplication("photos", "b"))
         await a.replicate_to(b)
@@ -199,3 +205,70 @@ async def test_a_deletion_that_was_not_queued_yet_in_the_backup_spares_the_same_
     await a.resume()
     await sites.settle()
     assert (await bodies(b, "k"), await a.reasons()) == ([b"uploaded again on Friday"], {"k": HELD})
+
+
+@either_store
+async def test_a_repair_replaces_a_newer_replica_only_with_consent(sites, autojump_clock, has_versions):
+    a, b = await pair(sites, has_versions)
+    await a.put("changed", b"Monday"), await a.put("lost"), await a.put("behind", b"1"), await a.put("behind", b"2")
+    await sites.settle()
+    await a.begin_history()
+    await b.put("changed", b"Friday")
+    for key in ("lost", "behind"):
+        newest = next(each for each in b.entries() if each.key == key)
+        await b("DELETE", f"/{key}?versionId={version_ids.of(newest.version)}")
+    await a.resume()
+    newer = "newer-version" if has_versions else "may-be-newer"
+    assert await differences(a, repair=True) == {
+        "changed": (newer, False),
+        "lost": ("missing", True),
+        "behind": ("etag" if has_versions else "missing", True),
+    }
+    await sites.settle()
+    assert (await bodies(b, "changed", "lost", "behind"), a.problems()) == ([b"Friday", b"x", b"2"], [])
+    await a.retry(overwrite=True)
+    assert await differences(a, repair=True) == {"changed": (newer, True)}
+    await sites.settle()
+    assert (await bodies(b, "changed"), await differences(a)) == ([b"Monday"], {})
+
+
+@pytest.mark.parametrize("is_null", [False, True])
+async def test_newer_replicas_at_a_mys3d_are_named_and_only_a_write_ends_them(sites, autojump_clock, is_null):
+    a, b = await sites.open("a"), await sites.open("b")
+    if not is_null:
+        await a("PUT", "?versioning", VERSIONED)
+    for key in ("changed", "deleted", "tagged", "revived"):
+        await a.put(key, b"Monday")
+    await a.replicate_to(b)
+    await a("DELETE", "/revived")
+    await sites.settle()
+    await a.begin_history()
+    await b.put("changed", b"Friday 2"), await b("DELETE", "/deleted")
+    await b.tag("/tagged", "Friday"), await b.put("revived", b"Friday")
+    expected = {
+        "changed": ("newer-version", False),
+        "deleted": ("newer-marker", False),
+        "tagged": ("may-be-newer", False),
+        "revived": ("newer-version", False),
+    }
+    assert await differences(a) == expected
+    await a.resume()
+    await a.retry(overwrite=True)
+    assert await differences(a, repair=True) == expected
+    await a.put("changed", b"Friday 2"), await a("DELETE", "/deleted")
+    await a.tag("/tagged", "Friday"), await a("DELETE", "/revived")
+    await sites.settle()
+    assert (await differences(a), await bodies(b, "changed", "deleted", "revived")) == ({}, [b"Friday 2", 404, 404])
+
+
+async def test_repeating_add_mends_a_deleted_bucket_as_the_message_says(sites, autojump_clock):
+    a, b = await sites.pair()
+    await a.put("k")
+    await sites.settle()
+    await b("DELETE", f"/k?versionId={version_ids.of(b.entries()[0].version)}"), await b("DELETE", "")
+    await a.put("new")
+    await sites.settle()
+    assert "repeat replicate add" in (await a.progress())["trouble"]
+    await a.replicate_to(b)
+    await sites.settle()
+    assert (await bodies(b, "k", "new"), a.problems()) == ([b"x", b"x"], [])
