@@ -23,7 +23,7 @@ _WITHOUT_DATA: Final = (
     "server",
     "version",
 )  # they have no such option, or are typed elsewhere
-_OF_BACKUPS: Final = (["backup", "list"], ["backup", "verify"])  # they need no node
+_OF_BACKUPS: Final = (["backup", "list"], ["backup", "verify"], ["backup", "prune"])  # they need no node
 # They take no profile, and without a directory they could reach a node of this machine.
 _ONLY_ON_A_NODE: Final = ("recover", "restore", "start")
 PROFILE: Final = "mys3d.profile"  # in the context of a command: its --profile

@@ -11,7 +11,8 @@ from typing import Final
 from mys3d.filesystem.durable import list_matching
 
 ROCKSDB_FILES: Final = re.compile(
-    r"CURRENT|IDENTITY|LOCK|LOG(\.old\.\d+)?|(MANIFEST|OPTIONS)-\d+(\.dbtmp)?|\d+\.(sst|log|dbtmp)|rocksdict-config\.json"
+    r"CURRENT|IDENTITY|LOCK|LOG(\.old\.\d+)?|(MANIFEST|OPTIONS)-\d+(\.dbtmp)?|\d{1,20}\.(sst|log|dbtmp)"
+    r"|rocksdict-config\.json"
 )
 _STAYS: Final = (errno.ENOENT, errno.ENOTEMPTY, errno.EEXIST, errno.ENOTDIR, errno.EBUSY)  # also a link or mount point
 

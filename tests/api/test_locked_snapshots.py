@@ -43,6 +43,7 @@ class Attack:
     def __init__(self, reader: Any, authority: Any) -> None:
         self.reader, self.ports = reader, reader.parts.services.ports
         handlers = replace(reader.parts.calls, restart=lambda: None, new_authority=lambda: authority)
+        handlers = replace(handlers, accept_rollback=partial(trio.to_thread.run_sync, bool))
         self.node = Node(replace(reader.parts, calls=handlers))
         self.s3 = Client(reader.parts.services, None)
 

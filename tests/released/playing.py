@@ -154,7 +154,7 @@ class Player:
     def step_once(self, *words: str) -> None:
         """Run a command as it is written. A word `<TEXT` is its standard input."""
         typed = "".join(f"{word[1:]}\n" for word in words if word.startswith("<"))
-        terminal = self._newer if words[0] in _AS_NODE else self._terminal
+        terminal = self._newer if words[0] in _AS_NODE or words[:2] == ("doctor", "--files") else self._terminal
         done = terminal.run(
             [word for word in words if not word.startswith("<")], typed, self._environment, self._folder
         )

@@ -129,7 +129,7 @@ async def test_one_disk_grows_to_three_is_protected_and_shrinks_again(operating)
             await trio.Path(disks.path(name)).mkdir()
         adding = calls.AddDisks((disks.path("b"), disks.path("c")))
         plan = await operator(adding)
-        assert "`mys3d survive 1`" in str(plan.notes[-1]) and plan.usable_after_bytes > 2 * plan.usable_before_bytes
+        assert "`mys3d survive 1`" in str(plan.notes[-2]) and plan.usable_after_bytes > 2 * plan.usable_before_bytes
         assert not disks.folder("b").exists(), "a plan writes nothing"
         await operator.do(adding)
         assert (list(disks.states()), operator.capacity(), operator.copies()) == (["a", "b", "c"], 3, {1})
