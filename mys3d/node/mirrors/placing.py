@@ -103,6 +103,7 @@ class Placing:
         self._awaits_plan = False
         self._wiped: set[Path] = set()
         self._filled_too_late: set[Path] = set()  # their disks went out of service during the filling
+        self._went_out: set[Path] = set()  # listed disks that were out of service, and may have been exchanged
         self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
         directories = ports.blobs.usage().directories
         self._disks = {path: self._disks_of(path, directories) for path in keeper.current}  # as last seen
@@ -127,6 +128,7 @@ class Placing:
 
     def _on_disks_changed(self) -> None:
         self._arranged = None
+        self._went_out |= set(filter(self._has_failed, self._keeper.disks))
         self.duty.wake()
 
     async def begin(self) -> None:
@@ -137,8 +139,12 @@ class Placing:
             await self._looked.wait()
 
     def report(self) -> Mirrors:
-        """A lost mirror is listed for as long as it is missed."""
-        keeper, current = self._keeper, self._current()
+        """A lost mirror is listed for as long as it is missed.
+
+        A new one counts only when its filling has ended. Until then no failed disk leaves the list, so the next failure
+        would be the second.
+        """
+        keeper, current = self._keeper, [path for path in self._current() if path != self._filling]
         troubles = dict(keeper.troubles) if len(current) < self._wanted_count else {}
         if self._uses_home and (self._is_home_empty or self._home in keeper.troubles):
             troubles[self._home] = keeper.troubles.get(self._home, str(self._why_empty))
@@ -305,6 +311,7 @@ class Placing:
         sites = await trio.to_thread.run_sync(self._sites, None if isinstance(home, OSError) else home, directories)
         if keeper.listed is None and len(chosen(sites, (), self._home, 2)) < 2 - is_moving:
             return None
+        await self._unlist_exchanged()
         await self._drop_lost()
         await self._end_pauses([site.path for site in sites])
         disks = await self._listable([site.path for site in sites])
@@ -407,6 +414,13 @@ class Placing:
             if place not in self._keeper.places and place in self._mirrors.places:
                 await self._mirrors.drop(place, "it has left the list")
 
+    async def _unlist_exchanged(self) -> None:
+        """A disk that was exchanged between two looks lacks the list, so the next failure would count as the second."""
+        self._went_out &= set(self._keeper.disks)
+        if back := {path for path in self._went_out if not self._has_failed(path)}:
+            self._went_out -= back
+            await trio.to_thread.run_sync(self._keeper.renew)
+
     async def _fill(self, path: Path) -> None:
         self._filling, sources = path, self._mirrors.places
         has_blobs = path != self._home or bool(self._blob_directories(path))  # they may be removed meanwhile
@@ -419,6 +433,7 @@ class Placing:
                     await trio.to_thread.run_sync(self._keeper.unlist, path, str(why))
                 raise Unavailable(why) from error
             await self._mirrors.add(self._keeper.place_of(path))
+            await self._unlist_exchanged()  # before this mirror counts
         except Unavailable as error:
             if self._mirrors.places == sources:  # else it failed because its source did
                 await trio.to_thread.run_sync(self._keeper.note_loss, path, str(error))

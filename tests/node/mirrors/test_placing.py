@@ -114,6 +114,26 @@ async def test_a_disk_that_was_unmounted_after_it_was_chosen_is_not_filled(make_
         assert spare not in node.placing._keeper.disks, "the failure of a mirror would be the second at once"
 
 
+async def test_a_disk_that_is_exchanged_between_two_looks_does_not_count_as_a_failure_later(
+    make_box, monkeypatch
+) -> None:
+    box, disk_of = make_box(4), devices.disk_of
+    monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if box.root in path.parents else "system")
+    async with box.running(cluster={"survive": 1}) as node:
+        await until(lambda: len(node.metadata.keeper.disks) == 4)
+        spare = min(set(box.places) - current(node))
+        (other,) = current(node) - {box.places[0]}
+        async with node.placing._looking:
+            take_offline(node.ports.blobs.disks, str(spare.parent), "it was pulled")
+            box.unplug(box.places.index(spare) + 1)
+            await node.ports.disks.replace(str(spare.parent), str(spare.parent), insists=True)
+        await until((spare / finding.LIST_NAME).exists)
+        box.unplug(box.places.index(other) + 1)
+        await box.put("after", LARGE)
+        await until(lambda: len(current(node)) == 2 and other not in current(node))
+        assert await box.get("after") == LARGE
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("failing", [0, 1], ids=["data-directory", "other-disk"])
 async def test_a_disk_that_fails_while_it_is_filled_keeps_no_mirror(make_box, monkeypatch, failing: int) -> None:
