@@ -1,8 +1,8 @@
 """Schedules of snapshots: set one, and take the snapshot that is due.        Floor: registry (pure).
 
 Called by: admin, duties. Law: a schedule keeps snapshots by their count, never by their age. It deletes one only in the
-command that takes a newer one or that lowers the count, and only one that it took itself and that is neither locked
-nor held. Source: docs/decisions/0073-snapshot-schedules-keep-by-count.md, and 0123-locked-snapshots.md.
+command for a newer one that is due or that lowers the count, and only one that it took itself and that is neither
+locked nor held. Source: docs/decisions/0073-snapshot-schedules-keep-by-count.md, and 0123-locked-snapshots.md.
 """
 
 from collections.abc import Iterator
@@ -190,7 +190,11 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
             return Applied(at.index)
         name = period.snapshot_name(time, self.offset_ms)
         holder = snapshots.find(tx, self.bucket, name)
-        if (schedule.time_zone and period is Period.HOURLY) or (holder is not None and holder.counted_at):
+        may_repeat = bool(schedule.time_zone) and period is Period.HOURLY
+        if holder is not None and holder.counted_at:
+            # Otherwise each boot with the same wrong date would add a snapshot that stays until that date.
+            may_repeat = not at.is_unconfirmed
+        if may_repeat:
             name = _unused_name(tx, self.bucket, name)
         if at.reading is not None and len(snapshots.of_bucket(tx, self.bucket)) >= limits.snapshots_max:
             _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))  # their locks may have ended

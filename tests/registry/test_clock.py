@@ -213,6 +213,17 @@ async def test_a_boot_ahead_does_not_take_the_place_of_a_later_snapshot(site):
     assert site.snapshots() == ["daily-2015-10-21", "daily-2015-10-23", "daily-2015-10-23-2"]
 
 
+@pytest.mark.parametrize("zone", [None, "Europe/Berlin"])
+async def test_boots_with_the_same_future_date_add_one_snapshot_of_each_period(site, zone):
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, hourly=9, daily=9, time_zone=zone))
+    await site.run(0)
+    for _ in range(4):
+        await site.boot(NOW + 20 * YEAR - site.clock.date)
+        await site.jump(0)
+        await site.run(HOUR)
+    assert len([name for name in site.snapshots() if "-2035-" in name]) == 2
+
+
 @pytest.mark.parametrize("daily", [3, 20])
 async def test_a_machine_that_runs_two_hours_a_day_without_a_time_source_goes_on_taking_snapshots(
     site, monkeypatch, daily
