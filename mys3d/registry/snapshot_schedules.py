@@ -188,13 +188,12 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
             return Applied(at.index)
         if period not in schedule.due(time, self.offset_ms):
             return Applied(at.index)
+        taken = schedule.taken | {period: period.start(time, self.offset_ms)}
+        if at.is_unconfirmed and self._was_just_taken(tx, at, taken[period]):
+            return SCHEDULE.put(self.bucket, replace(schedule, taken=taken)).apply(tx, at)
         name = period.snapshot_name(time, self.offset_ms)
         holder = snapshots.find(tx, self.bucket, name)
-        may_repeat = bool(schedule.time_zone) and period is Period.HOURLY
-        if holder is not None and holder.counted_at:
-            # Otherwise each boot with the same wrong date would add a snapshot that stays until that date.
-            may_repeat = not at.is_unconfirmed
-        if may_repeat:
+        if (schedule.time_zone and period is Period.HOURLY) or (holder is not None and holder.counted_at):
             name = _unused_name(tx, self.bucket, name)
         if at.reading is not None and len(snapshots.of_bucket(tx, self.bucket)) >= limits.snapshots_max:
             _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))  # their locks may have ended
@@ -205,9 +204,21 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
             if schedule.protects and isinstance(outcome, Applied):
                 _protect(tx, at, self.bucket, schedule.settings)
             _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))
-            taken = schedule.taken | {period: period.start(time, self.offset_ms)}
             schedule = replace(schedule, taken=taken, trouble="", failing_since=0)
         return SCHEDULE.put(self.bucket, schedule).apply(tx, at)
+
+    def _was_just_taken(self, tx: Transaction, at: Moment, start: int) -> bool:
+        """True if an earlier boot with this date has taken it, less than a period of running time ago.
+
+        Otherwise each boot with the same wrong date would add a snapshot that stays until that date.
+        """
+        return any(
+            at.counted - each.counted_at < self.period.hours * HOUR_MS
+            for each in snapshots.of_bucket(tx, self.bucket)
+            if each.schedule == self.period
+            and each.counted_at
+            and self.period.start(each.created_at, self.offset_ms) == start
+        )
 
 
 def _unused_name(tx: Transaction, bucket: BucketId, name: str) -> str:

@@ -220,8 +220,18 @@ async def test_boots_with_the_same_future_date_add_one_snapshot_of_each_period(s
     for _ in range(4):
         await site.boot(NOW + 20 * YEAR - site.clock.date)
         await site.jump(0)
-        await site.run(HOUR)
+        await site.run(HOUR // 10)
     assert len([name for name in site.snapshots() if "-2035-" in name]) == 2
+
+
+async def test_a_machine_that_always_boots_with_the_same_future_date_goes_on_taking_snapshots(site):
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, hourly=24))
+    await site.run(0)
+    for _ in range(3):
+        await site.boot(NOW + 20 * YEAR - site.clock.date + site.error_ms)
+        for _ in range(4):
+            await site.run(HOUR)
+    assert len([name for name in site.snapshots() if "-2035-" in name]) == 3 * 5
 
 
 @pytest.mark.parametrize("daily", [3, 20])
