@@ -28,13 +28,16 @@ def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
     """Which of these runs, oldest first, a jump of the clock has not brought forward."""
     # A date that was ahead is believed once the counted time has reached it, unless the clock has gone back since.
     bounds = list(accumulate((min(run.date, runs[-1].time) for run in reversed(runs)), min))[::-1]
-    runs = [Dates(run.date) if run.counted <= run.date <= most else run for run, most in zip(runs, bounds, strict=True)]
+    seen = [Dates(run.date) if run.counted <= run.date <= most else run for run, most in zip(runs, bounds, strict=True)]
     counts: list[bool] = []
-    last: int | None = None  # the time of the last run that was on schedule
-    for before, run in zip((None, *runs), runs, strict=False):
-        is_near_jump = bool(run.counted) or (before is not None and bool(before.counted))
-        is_on_schedule = last is None or not is_near_jump or _is_period(abs(run.time - last), period_ms)
-        last = run.time if is_on_schedule else last
+    last = 0  # the position of the last run that was on schedule
+    for position, run in enumerate(seen):
+        elapsed_ms = abs(run.time - seen[last].time)
+        if run.counted:  # its counted time may lack a gap before the last one that was confirmed only later
+            elapsed_ms = min(elapsed_ms, abs(run.time - runs[last].time))
+        is_near_jump = bool(run.counted) or bool(seen[position - 1].counted)
+        is_on_schedule = not position or not is_near_jump or _is_period(elapsed_ms, period_ms)
+        last = position if is_on_schedule else last
         counts.append(is_on_schedule)
     return counts
 

@@ -234,6 +234,20 @@ async def test_a_machine_that_always_boots_with_the_same_future_date_goes_on_tak
     assert len([name for name in site.snapshots() if "-2035-" in name]) == 3 * 5
 
 
+async def test_boots_ahead_around_a_confirmation_replace_no_snapshot_with_a_right_date(site):
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, hourly=1))
+    await site.run(0)
+    await site.boot(off_ms=DAY)
+    right = site.snapshots()[-1]
+    await site.run(60_000)
+    await site.boot(3 * YEAR)
+    await site.run(60_000)
+    await site.boot()
+    await site.synchronize()
+    await site.boot(30 * DAY)
+    assert right in site.snapshots()
+
+
 @pytest.mark.parametrize("daily", [3, 20])
 async def test_a_machine_that_runs_two_hours_a_day_without_a_time_source_goes_on_taking_snapshots(
     site, monkeypatch, daily
