@@ -20,7 +20,7 @@ def test_each_replacement_has_its_values_and_a_translation() -> None:
 
 def test_each_original_is_still_said() -> None:
     package = Path(mys3d.__file__).parent
-    rooms = ("admin", "auth", "blobs", "duties", "filesystem", "node", "ports")
+    rooms = ("admin", "auth", "blobs", "config", "duties", "filesystem", "node", "ports")
     quoted = {
         piece for room in rooms for path in (package / room).rglob("*.py") for piece in path.read_text().split('"')
     }
