@@ -7,6 +7,7 @@ changes the later steps only through what is possible then.
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import dataclass
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -19,6 +20,7 @@ from tests.operator.inspection import (
     inspect,
     inspect_contents_of_backups,
     inspect_replication_status,
+    inspect_schedule_of_snapshots,
     is_replica_current,
 )
 from tests.operator.judge import DAY, Promise
@@ -107,7 +109,8 @@ def _build(plan: Plan, world: World, software: Software) -> None:
     client = site.client(world.first)
     assert comes_true(lambda: world.send(client, "PUT", BUCKET).status in (200, 409), PATIENCE_SECONDS), "no bucket"
     if "locks" in plan.topics:
-        world.send(client, "PUT", VAULT, x_amz_bucket_object_lock_enabled="true")
+        make = partial(world.send, client, "PUT", VAULT, x_amz_bucket_object_lock_enabled="true")
+        assert comes_true(lambda: make().status in (200, 409), PATIENCE_SECONDS), "no bucket with locks"
     for name in KEYS:
         world.write(name)
 
@@ -154,11 +157,20 @@ def _finish(world: World) -> None:
         disasters.bring_back_the_former_members(world)
     if not world.is_time_confirmed:
         clocks.confirm_the_time(world)
-    if "locks" in world.topics and "clocks" in world.topics and (path := world.write_locked(5)):
-        client = world.site.client(world.first)
-        if not comes_true(lambda: client.send("DELETE", path).is_ok, PATIENCE_SECONDS, 2):
-            world.report(Promise.UNLOCKED, f"the lock of 5 s on {path} does not end, though the time is confirmed")
+    if not comes_true(lambda: world.write(KEYS[0]), PATIENCE_SECONDS, 3):
+        world.report(Promise.ACKNOWLEDGED, "writes are refused, though nothing is wrong with the site")
+    if "locks" in world.topics and "clocks" in world.topics:
+        _try_a_short_lock(world)
+    inspect_schedule_of_snapshots(world)
     inspect(world)
     inspect_contents_of_backups(world)
     if world.is_replicated and world.is_replica_comparable:
         inspect_replication_status(world)
+
+
+def _try_a_short_lock(world: World) -> None:
+    client, path = world.site.client(world.first), world.write_locked(5)
+    if path is None:
+        world.report(Promise.LOCKED, "a lock is refused, though the time is confirmed")
+    elif not comes_true(lambda: client.send("DELETE", path).is_ok, PATIENCE_SECONDS, 2):
+        world.report(Promise.UNLOCKED, f"the lock of 5 s on {path} does not end, though the time is confirmed")

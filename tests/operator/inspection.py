@@ -97,10 +97,33 @@ def list_snapshots(world: World, machine: Machine) -> dict[str, dict]:
 
 
 def inspect_end_of_lock(world: World, name: str, until: float) -> None:
-    with suppress(Refused):
-        late_seconds = list_snapshots(world, world.first)[name]["locked_until"] / 1000 - until
-        if late_seconds > LATE_SECONDS_MAX:
-            world.report(Promise.UNLOCKED, f"snapshot {name} is locked {late_seconds / DAY:.0f} days too long")
+    listed: dict[str, dict] = {}
+
+    def is_listed() -> bool:
+        with suppress(Refused):
+            listed.update(list_snapshots(world, world.first))
+        return name in listed
+
+    if not comes_true(is_listed, PATIENCE_SECONDS, 3):
+        world.report(Promise.LOCKED, f"the new snapshot {name} is not listed")
+    elif (late_seconds := listed[name]["locked_until"] / 1000 - until) > LATE_SECONDS_MAX:
+        world.report(Promise.UNLOCKED, f"snapshot {name} is locked {late_seconds / DAY:.0f} days too long")
+
+
+def inspect_schedule_of_snapshots(world: World) -> None:
+    """With a right and confirmed time, each period has its snapshot. One for the next period counts as well."""
+    missing = set(world.snapshots.series if world.snapshots else ())
+
+    def is_complete() -> bool:
+        with suppress(Refused):
+            for each in list_snapshots(world, world.first).values():
+                number = PERIODS.get(each["schedule"])
+                if number and number(each["created_at"] / 1000) - number(world.site.now()) in (0, 1):
+                    missing.discard(each["schedule"])
+        return not missing
+
+    if missing and not comes_true(is_complete, PATIENCE_SECONDS, 5):
+        world.report(Promise.KEPT, f"the schedule takes no snapshot that is {' or '.join(sorted(missing))}")
 
 
 def count_periods(world: World, shelf: Shelf) -> None:
@@ -195,12 +218,14 @@ def inspect_replication_status(world: World) -> None:
     def is_true() -> bool:
         if is_replica_current(world):
             return True
-        targets = world.site.look(world.first, "replicate", "status", BUCKET, "--data", world.first.node.data) or []
+        targets = world.site.look(world.first, "replicate", "status", BUCKET, "--data", world.first.node.data)
         doubts = ("is_listing", "pending_count", "failed_count", "trouble")
-        return not any(each["is_enabled"] and not any(map(each.get, doubts)) for each in targets)
+        return targets is not None and all(not each["is_enabled"] or any(map(each.get, doubts)) for each in targets)
 
     if not comes_true(is_true, PATIENCE_SECONDS, 5):
-        world.report(Promise.HEALTHY, f"replication is up to date, and the target has {read_replicas(world)}")
+        world.report(
+            Promise.HEALTHY, f"replication reports nothing left to do, and the target has {read_replicas(world)}"
+        )
 
 
 def export(world: World, sources: Iterable[object], names: Iterable[str], *options: str) -> Mapping[str, Value]:

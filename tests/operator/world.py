@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
-from tests.harness.software import Software
+from tests.harness.software import TODAY, Software
 from tests.operator.judge import Holdings, Judge, Lock, Promise, Series, Value, body_of
 from tests.operator.outside import Link, Outside
 from tests.operator.s3 import Client, Response
-from tests.operator.site import DOUBTFUL_SECONDS, READY_SECONDS, Disk, Machine, Site
+from tests.operator.site import DOUBTFUL_SECONDS, READY_SECONDS, USAGE, Disk, Machine, Site
 
 BUCKET, VAULT = "data", "vault"
 KEYS: Final = tuple(f"{BUCKET}/k{number}" for number in range(6))
@@ -96,8 +96,11 @@ class World:
         return [*self.backups.values(), *filter(None, [self.snapshots])]
 
     def ask(self, *words: object, seconds: float = 120) -> bool:
-        """Type a command for the cluster. False: it was refused."""
-        return self.site.ask(self.first, *words, seconds=seconds)[0] == 0
+        """Type a command for the cluster. False: it was refused, or an earlier release does not have it."""
+        code, output = self.site.ask(self.first, *words, seconds=seconds)
+        is_broken = code == USAGE or "Traceback" in output
+        assert not is_broken or self.first.node.software != TODAY, f"{words} is not a refusal: {output}"
+        return code == 0
 
     def boot(self, *machines: Machine) -> None:
         """Start these machines, or all. With right clocks they have to serve. Raises Abandoned."""

@@ -51,6 +51,7 @@ def expire_old_objects(world: World) -> None:
     client = world.site.client(world.first)
     status = client.send("PUT", f"{BUCKET}?lifecycle", RULE).status
     world.site.note(f"curl -X PUT -d '{RULE.decode()}' {client.url}/{BUCKET}?lifecycle  # {status}")
+    assert status not in range(400, 500), f"the rule gets {status}"
 
 
 def _destination(world: World, name: str) -> str:

@@ -1,11 +1,10 @@
 """Upgrades from an earlier release, and clones of a node."""
 
-from contextlib import suppress
-
 from tests.operator.acts import act, is_calm
 from tests.operator.acts.disks import settled_status
 from tests.operator.inspection import Refused, inspect_node
-from tests.operator.site import DOUBTFUL_SECONDS
+from tests.operator.judge import Promise
+from tests.operator.site import DOUBTFUL_SECONDS, READY_SECONDS
 from tests.operator.world import KEYS, Clone, World
 
 
@@ -52,12 +51,17 @@ def try_the_clone(world: World) -> None:
         site.unmount(world.usb)
     with world.cut(*([world.outside.link, world.outside.backup_link] if world.outside else [])):
         site.boot(machine)
-        if site.serves(machine, DOUBTFUL_SECONDS):
-            if clone.software == world.software:
-                with suppress(Refused):
-                    inspect_node(world, machine, clone.holdings, 0)
+        is_judged = clone.software == world.software
+        if site.serves(machine, READY_SECONDS if is_judged else DOUBTFUL_SECONDS):
+            try:
+                if is_judged:
+                    inspect_node(world, machine, clone.holdings)
+            except Refused as refusal:
+                world.report(Promise.ACKNOWLEDGED, f"on the clone, {refusal}")
             world.send(site.client(machine), "PUT", world.dice.choice(KEYS), world.judge.next_number())
             site.wait(10)
+        elif is_judged:
+            world.report(Promise.ACKNOWLEDGED, "the clone does not serve")
         site.halt([machine])
     for disk in clone.disks:
         site.unmount(disk)
