@@ -102,7 +102,8 @@ def test_old_snapshots_are_locked_and_old_objects_raise_the_alarm(start: Start, 
     assert old["locked_until"] and scheduled["locked_until"] and scheduled["is_held"]
     for each, objects in ((old, THEN), (scheduled, NOW)):
         refused = TODAY.run("snapshot", "delete", PLAIN, each["name"], "--yes", data=node.data)
-        assert refused.returncode and "is locked until" in refused.stderr
+        # The data is days old, so without a synchronised kernel the lock counts running time and has no date.
+        assert refused.returncode == 7 and ("is locked until" in refused.stderr or "is still locked" in refused.stderr)
         assert objects_of(root, each["read_as"]) == objects
 
 
