@@ -157,6 +157,10 @@ def _finish(world: World) -> None:
         disasters.bring_back_the_former_members(world)
     if not world.is_time_confirmed:
         clocks.confirm_the_time(world)
+    if world.is_paused:
+        disasters.resume(world)
+    elif world.schedule:
+        keeping.run_the_backup_schedule(world)
     if not comes_true(lambda: world.write(KEYS[0]), PATIENCE_SECONDS, 3):
         world.report(Promise.ACKNOWLEDGED, "writes are refused, though nothing is wrong with the site")
     if "locks" in world.topics and "clocks" in world.topics:

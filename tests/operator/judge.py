@@ -33,6 +33,7 @@ class Promise(StrEnum):
     OUTSIDE = "nothing outside is lost"
     PROTECTED = "protection is not lowered without a plan"
     HEALTHY = "what status says is true"
+    AVAILABLE = "a cluster with which nothing is wrong does what the manual describes"
 
 
 def body_of(number: int) -> bytes:

@@ -92,6 +92,12 @@ class World:
         return all(machine.node.software == self.software for machine in self.machines)
 
     @property
+    def is_in_order(self) -> bool:
+        """The operator has left nothing undone that could excuse a refusal."""
+        is_whole = self.is_upgraded and not self.formers and not self.is_paused
+        return is_whole and self.has_right_clocks and self.is_time_confirmed
+
+    @property
     def shelves(self) -> list[Shelf]:
         return [*self.backups.values(), *filter(None, [self.snapshots])]
 
@@ -101,6 +107,16 @@ class World:
         is_broken = code == USAGE or "Traceback" in output
         assert not is_broken or self.first.node.software != TODAY, f"{words} is not a refusal: {output}"
         return code == 0
+
+    def expect(self, is_done: bool, what: str) -> bool:
+        """Report a refusal that has no excuse. Otherwise a product that refuses everything would lose nothing."""
+        if not is_done and self.is_in_order:
+            self.report(Promise.AVAILABLE, f"{what} fails")
+        return is_done
+
+    def require(self, *words: object) -> bool:
+        """As `ask`, for a command that a cluster in order does not refuse."""
+        return self.expect(self.ask(*words), f"`mys3d {' '.join(map(str, words))}`")
 
     def boot(self, *machines: Machine) -> None:
         """Start these machines, or all. With right clocks they have to serve. Raises Abandoned."""

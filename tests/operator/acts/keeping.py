@@ -26,13 +26,13 @@ def schedule_snapshots(world: World) -> None:
     words = [word for period, count in counts.items() for word in (f"--{period}", count)]
     shelf = Shelf(world.site.now(), {period: Series(count, runs_count=1) for period, count in counts.items()})
     shelf.is_doubtful = not world.has_right_clocks
-    if world.ask("snapshot", "schedule", BUCKET, *words):
+    if world.require("snapshot", "schedule", BUCKET, *words):
         world.snapshots = shelf
 
 
 @act("snapshots", 0.5, when=is_calm)
 def take_a_snapshot(world: World) -> None:
-    if world.ask("snapshot", "create", BUCKET, name := f"step{world.step}"):
+    if world.require("snapshot", "create", BUCKET, name := f"step{world.step}"):
         world.judge.holdings.snapshots[name] = Snapshot(dict(world.judge.holdings.objects))
 
 
@@ -40,7 +40,7 @@ def take_a_snapshot(world: World) -> None:
 def lock_a_snapshot(world: World) -> None:
     days, name = world.dice.choice([1, 30]), f"step{world.step}"
     until = world.site.now() + days * DAY
-    if world.ask("snapshot", "create", BUCKET, name, "--lock", f"{days}d", "--yes"):
+    if world.require("snapshot", "create", BUCKET, name, "--lock", f"{days}d", "--yes"):
         world.judge.holdings.snapshots[name] = Snapshot(dict(world.judge.holdings.objects), until)
         inspect_end_of_lock(world, name, until)
 
@@ -52,6 +52,7 @@ def expire_old_objects(world: World) -> None:
     status = client.send("PUT", f"{BUCKET}?lifecycle", RULE).status
     world.site.note(f"curl -X PUT -d '{RULE.decode()}' {client.url}/{BUCKET}?lifecycle  # {status}")
     assert status not in range(400, 500), f"the rule gets {status}"
+    world.expect(status == 200, "a lifecycle rule")
 
 
 def _destination(world: World, name: str) -> str:
@@ -67,16 +68,18 @@ def _destination(world: World, name: str) -> str:
 @act("backups", SETUP, 1)
 def schedule_backups(world: World) -> None:
     destination, keep = _destination(world, "nightly"), world.dice.choice([1, 1, 2, 3])
-    if world.ask("backup", "schedule", "set", destination, "--every", "1d", "--keep", keep):
+    if world.require("backup", "schedule", "set", destination, "--every", "1d", "--keep", keep):
         world.schedule = destination, keep
         series_of(world, destination, world.cluster).runs_count += 1
-        comes_true(lambda: list_backups(world, destination), PATIENCE_SECONDS / 2, 3)
+        seconds = PATIENCE_SECONDS if world.is_in_order else PATIENCE_SECONDS / 2
+        world.expect(comes_true(lambda: list_backups(world, destination), seconds, 3), "the first scheduled backup")
 
 
 @act("backups", 1.5, 3, lambda world: world.schedule and world.has_right_clocks)
 def run_the_backup_schedule(world: World) -> None:
     destination, holdings = world.schedule[0], world.judge.holdings.copy()
     code, _ = world.site.ask(world.first, "backup", "schedule", "run", "--wait")
+    world.expect(code == 0, "a requested run of the backup schedule")
     series_of(world, destination, world.cluster).runs_count += code != REFUSED
     inspect_backups(world, destination, world.cluster, None if code else holdings)
 
@@ -85,5 +88,5 @@ def run_the_backup_schedule(world: World) -> None:
 def back_up_by_hand(world: World) -> None:
     destination, holdings = _destination(world, "by-hand"), world.judge.holdings.copy()
     world.backups[destination].is_doubtful = False  # nothing else writes there
-    is_done = world.ask("backup", destination)
+    is_done = world.require("backup", destination)
     inspect_backups(world, destination, world.cluster, holdings if is_done else None)

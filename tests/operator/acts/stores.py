@@ -12,7 +12,7 @@ from tests.operator.world import BUCKET, World
 def replicate(world: World) -> None:
     (secret := world.site.top / "secret").write_text(SECRET_KEY)
     words = [f"{world.outside.link.url}/{REPLICAS}", "--access-key", ACCESS_KEY, "--secret-file", secret]
-    world.is_replicated = world.ask("replicate", "add", BUCKET, *words, *world.dice.choice([[], ["--deletes"]]))
+    world.is_replicated = world.require("replicate", "add", BUCKET, *words, *world.dice.choice([[], ["--deletes"]]))
 
 
 @act("replication", 0.5, 1, lambda world: is_calm(world) and world.is_replicated and not world.is_paused)
@@ -42,7 +42,7 @@ def import_the_other_store(world: World) -> None:
     link = world.outside.link
     _use_the_source(world)
     accident = world.dice.choice([None, _lose_power, _restart_without_the_disk, _restart_without_the_disk])
-    if world.done["import the other store"] == 1:  # it has nothing to lose yet
+    if is_first := world.done["import the other store"] == 1:  # it has nothing to lose yet
         accident = None
     for name, value in world.source.items():
         world.judge.wrote(name, value, is_acknowledged=False)
@@ -58,6 +58,7 @@ def import_the_other_store(world: World) -> None:
         for name, value in world.source.items():
             world.judge.wrote(name, value, is_acknowledged=True)
     else:
+        world.expect(not is_first, "the first import")
         world.ask("import", "cancel")
 
 
