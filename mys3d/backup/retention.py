@@ -228,16 +228,14 @@ class _Judge:
             name
             for name in backups.unreadable
             if good[0].has_blobs and name < good[-1].name and name <= earliest
-            if any(_names_series(self._place.get(file) or b"", name, good[0]) for file in _manifest_files(name))
+            if any(self._names_series(file, name, good[0]) for file in files.both(form.manifest_file(name)))
         ]
 
-
-def _manifest_files(name: str) -> tuple[str, str]:
-    return files.both(form.manifest_file(name))
-
-
-def _names_series(damaged: bytes, name: str, made: Manifest) -> bool:
-    if made.history is not None and name > made.history.takes_over:
-        return made.history.series.encode() in damaged
-    is_own = made.history is not None and made.history.series.encode() in damaged
-    return is_own or (base64.b64encode(made.cluster_id) in damaged and b'"series"' not in damaged)  # as JSON has it
+    def _names_series(self, file: str, name: str, made: Manifest) -> bool:
+        """True if the damaged manifest `file` of the backup `name` still shows that it is in the series of `made`."""
+        damaged, history = self._place.get(file) or b"", made.history
+        if history is not None and history.series.encode() in damaged:
+            return True
+        is_taken_over = history is None or name <= history.takes_over
+        cluster_id = base64.b64encode(made.cluster_id)  # as JSON has it
+        return is_taken_over and cluster_id in damaged and b'"series"' not in damaged

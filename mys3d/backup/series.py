@@ -93,18 +93,12 @@ def _is_passed(other: Manifest, newest: Manifest, is_same_series: bool) -> bool:
     if newest.history is None:  # up to release 0.12 a wrong clock gave wrong names, and a rollback reuses indexes
         return is_same_series and (other.term, other.index) <= (newest.term, newest.index)
     past = newest.history.timeline
-    if is_same_series:
-        return (
-            other.history is None
-            or other.history.timeline.stages[-1].token == past.stages[-1].token
-            or (not _has_parted(other, newest))
-        )
     if other.history is None:
         first = past.recoveries[0] if past.recoveries else None
-        return first is not None and other.term <= first.term and other.index <= first.index
-    is_recovered = (
-        other.history.timeline.recoveries != past.recoveries
-    )  # unlike a copy, it is meant to be the successor
-    return (is_recovered or other.history.branch == newest.history.branch) and past.has_passed(
-        other.history.timeline.stages[-1]
-    )
+        return is_same_series or (first is not None and other.term <= first.term and other.index <= first.index)
+    stage = other.history.timeline.stages[-1]
+    if is_same_series:
+        return stage.token == past.stages[-1].token or not _has_parted(other, newest)
+    # A recovered cluster is meant to succeed its original, and a copy is not.
+    is_recovered = other.history.timeline.recoveries != past.recoveries
+    return (is_recovered or other.history.branch == newest.history.branch) and past.has_passed(stage)

@@ -159,9 +159,8 @@ def allow_shards(folder: Path, identity: Identity) -> None:
     try:
         status = os.fstat(fd)
         known = (*MARK, *MARK.values())
-        if format_in(os.pread(fd, status.st_size, 0)) not in known or not os.path.samestat(
-            status, os.fstat(identity.lock_fd)
-        ):
+        is_same_file = os.path.samestat(status, os.fstat(identity.lock_fd))
+        if not is_same_file or format_in(os.pread(fd, status.st_size, 0)) not in known:
             raise OSError(errno.ESTALE, f"{folder / FILE} has changed since it was opened")
         renumber(fd, dict.fromkeys(known, FORMAT_WITH_SHARDS))
     finally:

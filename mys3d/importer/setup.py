@@ -71,9 +71,8 @@ class Setup:
         await self._write(bucket, Stage.COMPLETE, may_remove)
 
     async def compare_bucket(self, bucket: BucketSetup, may_remove: MayRemove = any_removal) -> list[Finding]:
-        draft, _ = await try_out(
-            self._ports, self._identity, partial(self._reconcile, bucket, Stage.COMPLETE), may_remove
-        )
+        reconcile = partial(self._reconcile, bucket, Stage.COMPLETE)
+        draft, _ = await try_out(self._ports, self._identity, reconcile, may_remove)
         return as_comparison(draft.entries)
 
     def _reconcile(self, bucket: BucketSetup, stage: Stage, draft: Draft) -> bool:

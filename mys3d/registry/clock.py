@@ -93,11 +93,9 @@ def _delay_of_merging(one: Correction, other: Correction) -> int:
 
 def _move(tx: Transaction, before: NowRow, after: NowRow, reading: Reading, date: Instant) -> NowRow:
     """Store `after` with these times."""
-    latest = max(before.latest, before.time)
-    counted, latest = (
-        Instant(0 if reading.counted == date else reading.counted),
-        Instant(latest if latest > date else 0),
-    )
+    highest = max(before.latest, before.time)
+    counted = Instant(0 if reading.counted == date else reading.counted)
+    latest = Instant(highest if highest > date else 0)
     after = replace(after, time=date, counted=counted, offset_ms=reading.offset_ms, latest=latest)
     if date < before.time:
         _forget_the_future(tx, date)

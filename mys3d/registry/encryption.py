@@ -79,7 +79,7 @@ class RewrapVersion(msgspec.Struct, frozen=True, array_like=True, tag="rewrap"):
             return Rejected(Reason.NO_SUCH_VERSION, self.key)
         if found.sealing is None or found.sealing.length != self.sealing.length:
             return Rejected(Reason.INVALID_COMMAND, "the version is not encrypted, or has another length")
-        if found.lock is not None and found.lock.forbids(at.time_for(found.arrived_at)):
+        if at.is_locked(found):
             return Rejected(Reason.LOCKED, "it is locked")
         after = msgspec.structs.replace(found, sealing=self.sealing)
         return versions.change(tx, at, self.bucket, self.key, found, after, what=None)

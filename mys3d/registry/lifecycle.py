@@ -155,11 +155,8 @@ class Judge:
         if not due or replica_status.is_pending(self._reader, self.bucket.id, key, version):
             return None
         # A locked version that is current only gets a marker on top: its bucket always keeps versions.
-        if (
-            standing.newer_count
-            and version.lock is not None
-            and version.lock.forbids(self._time_for(version.arrived_at))
-        ):
+        lock = version.lock if standing.newer_count else None
+        if lock is not None and lock.forbids(self._time_for(version.arrived_at)):
             due = [action for action in due if action.storage_class]
         return max(due, key=precedence, default=None)
 

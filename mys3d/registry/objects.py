@@ -424,11 +424,7 @@ def _remove(
     if wanted.version is None:
         return versions.remove_visible(tx, at, bucket, key, versioning, room)
     found = versions.find(tx, bucket, key, wanted.version)
-    if (
-        found is not None
-        and found.lock is not None
-        and found.lock.forbids(at.time_for(found.arrived_at), bypasses=wanted.bypasses)
-    ):
+    if found is not None and at.is_locked(found, bypasses=wanted.bypasses):
         return VersionRemoved(key, existed=True, version=wanted.version, reason=Reason.LOCKED, detail="it is locked")
     return versions.remove_version(tx, at, bucket, key, wanted.version, room)
 

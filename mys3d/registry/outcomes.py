@@ -13,6 +13,7 @@ from mys3d.model.changes import Happened, Requester
 from mys3d.model.cluster_time import Correction, Reading, time_for
 from mys3d.model.digest import Digest
 from mys3d.model.names import BodyId, BucketId, Instant, LogIndex, ObjectKey, UploadId, VersionId
+from mys3d.model.objects import Version
 
 
 class Carried(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -57,6 +58,10 @@ class Moment(msgspec.Struct, frozen=True):
     def time_for(self, date: int) -> Instant:
         """As `trusted`, for something whose duration began at this date."""
         return time_for(date, self.trusted, self.corrections)
+
+    def is_locked(self, version: Version, *, bypasses: bool = False) -> bool:
+        """True while a retention or a legal hold protects the version. `bypasses`: as in `Lock.forbids`."""
+        return version.lock is not None and version.lock.forbids(self.time_for(version.arrived_at), bypasses=bypasses)
 
     @property
     def counted(self) -> Instant:

@@ -63,7 +63,7 @@ def status(reader: Reader, bucket: Bucket, key: ObjectKey, version: Version) -> 
         return Status.REPLICA
     if REPLICATION.kind not in bucket.heeded:
         return None
-    copies = list(copies_of(reader, bucket.id, key, version))
+    copies = list(_copies_of(reader, bucket.id, key, version))
     for link, copy in copies:
         if copy is not None and (copy.has_failed or copy.remote.state is State.SKIPPED):
             return Status.FAILED
@@ -80,11 +80,13 @@ def is_pending(reader: Reader, bucket: BucketId, key: ObjectKey, version: Versio
         return False
     return any(
         copy is None or is_behind(copy, version) or _is_lost(reader, bucket, link, copy)
-        for link, copy in copies_of(reader, bucket, key, version)
+        for link, copy in _copies_of(reader, bucket, key, version)
     )
 
 
-def copies_of(reader: Reader, bucket: BucketId, key: ObjectKey, version: Version) -> Iterator[tuple[Link, Copy | None]]:
+def _copies_of(
+    reader: Reader, bucket: BucketId, key: ObjectKey, version: Version
+) -> Iterator[tuple[Link, Copy | None]]:
     """One for each link that covers a version. None: it is not planned yet."""
     found = plan(reader, bucket)
     if found is None or (rules := REPLICATION.of(reader, bucket)) is None:

@@ -535,7 +535,7 @@ class GiveUpVersion(msgspec.Struct, frozen=True, array_like=True, tag="give-up")
         lost = versions.made_at(tx, self.bucket, self.key, self.version)
         if lost is None:
             return Rejected(Reason.NO_SUCH_VERSION, self.key)
-        if lost.lock is not None and lost.lock.forbids(at.time_for(lost.arrived_at)):
+        if at.is_locked(lost):
             return Rejected(Reason.LOCKED, "it is locked")
         if (found := plan(tx, self.bucket)) is not None:
             for link in found.links:

@@ -50,12 +50,11 @@ async def settings(
 
 async def change_settings(ports: Ports, request: calls.Request[object]) -> calls.SettingValues:
     """Change those that are given; return all. Raises Rejected (out of bounds), Unavailable, OutcomeUnknown."""
-    before = queries.settings(ports.registry.view())
     if request == calls.Settings():
         await ports.registry.barrier()
     else:
-        await ports.registry.propose(ChangeSettings(**msgspec.structs.asdict(request)))
-        given = msgspec.structs.asdict(request)
+        before, given = queries.settings(ports.registry.view()), msgspec.structs.asdict(request)
+        await ports.registry.propose(ChangeSettings(**given))
         for risk in risks_of_writes({name: value for name, value in given.items() if value != getattr(before, name)}):
             log.warning("settings.protection_lowered", risk=str(risk))
     found = queries.settings(ports.registry.view())

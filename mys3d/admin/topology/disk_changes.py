@@ -141,9 +141,8 @@ async def replace_disk(
             await _check_data_directory(configured.data, request.force)
         else:
             change = await _replacement(ports, reports, old, request.new_path or old.path, request.force)
-            change = _with_confirmation(
-                reports, confirm_move, _with_last_shards(reports, change, request.accept_data_loss)
-            )
+            change = _with_last_shards(reports, change, request.accept_data_loss)
+            change = _with_confirmation(reports, confirm_move, change)
             change = _with_failed_data(reports, configured.data, use_data_directory, change)
         return await _carry_out(ports, reports, configured, change, request.dry_run)
 

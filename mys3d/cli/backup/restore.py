@@ -48,6 +48,7 @@ from mys3d.placement.copies import default_survive
 LOSSES_NAME: Final = "not-restored.jsonl"
 _ACCEPT_LOSS: Final = "restore all that is readable, and list the rest: add --incomplete"
 _NEW_SECRETS: Final = "give every key another secret: --new-secrets"
+_NEEDS_EMPTY: Final = "a restore needs empty directories: name others, or move these away"
 _CODED_LATER: Final = (
     "erasure coding stays on: objects begin as copies, which need more space, and are coded in the background once "
     "there are enough disks or machines"
@@ -157,10 +158,9 @@ def _refuse_used(config: NodeConfig) -> None:
         raise Failure(message, "a restore goes into a new directory: --data DIR", Exit.REFUSED)
     if used := refounding.used_by_others(config):
         message = f"files of another node are in {', '.join(map(str, used))}"
-        raise Failure(message, "a restore needs empty directories: name others, or move these away", Exit.REFUSED)
+        raise Failure(message, _NEEDS_EMPTY, Exit.REFUSED)
     if taken := belongings.in_the_way(config):
-        message = f"a node would overwrite or delete {', '.join(map(str, taken))}"
-        raise Failure(message, "a restore needs empty directories: name others, or move these away", Exit.REFUSED)
+        raise Failure(f"a node would overwrite or delete {', '.join(map(str, taken))}", _NEEDS_EMPTY, Exit.REFUSED)
 
 
 def _advise_on_disks(config: NodeConfig, survive: int) -> None:

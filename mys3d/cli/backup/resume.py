@@ -42,7 +42,7 @@ def resume(context: click.Context, names: tuple[str, ...], data: str | None, as_
             refused[name] = failure.message
         else:
             schedules.append(name)
-    done = describe(resumed.replication, resumed.events, schedules)
+    done = _describe(resumed.replication, resumed.events, schedules)
     facts = {"replication": resumed.replication, "events": resumed.events, "schedules": schedules, "refused": refused}
     if as_json:
         echo(json.dumps(facts))
@@ -57,7 +57,7 @@ def resume(context: click.Context, names: tuple[str, ...], data: str | None, as_
     context.exit(Exit.REFUSED if refused else Exit.OK)
 
 
-def describe(replication: list[str], events: list[str], schedules: list[str]) -> str:
+def _describe(replication: list[str], events: list[str], schedules: list[str]) -> str:
     """Empty: there is nothing."""
     parts = {"replication to": replication, "events to": events, "the backup schedule": schedules}
     return "; ".join(f"{words} {', '.join(names)}" for words, names in parts.items() if names)
@@ -65,6 +65,6 @@ def describe(replication: list[str], events: list[str], schedules: list[str]) ->
 
 def say_paused(paused: Paused, data: str) -> None:
     """Tell what a new cluster does not do yet."""
-    if listed := describe(*paused):
+    if listed := _describe(*paused):
         echo(f"paused, because the original may have gone on: {listed}", err=True)
         echo(with_data("if this cluster replaces the original, run after the start: mys3d resume", data), err=True)

@@ -26,7 +26,7 @@ def clock() -> None:
 def clock_show(data: str | None, as_json: bool) -> None:
     """Compare the clock of a node's machine with the time that the cluster has counted."""
     state = call(admin_access(data), calls.ShowClock())
-    echo_result(state, as_json, *lines_of(state))
+    echo_result(state, as_json, *_lines_of(state))
 
 
 @clock.command("confirm", short_help="Confirm that the clock of this machine is right.")
@@ -41,13 +41,13 @@ def clock_confirm(yes: bool, data: str | None, as_json: bool) -> None:
     access = data_directory(data)
     state = call(access, calls.ShowClock())
     if state.offset_ms:
-        echo(*lines_of(state), _consequence(state), err=True)
+        echo(*_lines_of(state), _consequence(state), err=True)
         confirm(f"Is it {local_time(state.now)} now?", yes)
         state = call(access, calls.ConfirmClock(state.offset_ms))
-    echo_result(state, as_json, *lines_of(state))
+    echo_result(state, as_json, *_lines_of(state))
 
 
-def lines_of(state: ClockState) -> list[str]:
+def _lines_of(state: ClockState) -> list[str]:
     source = "synchronised" if state.is_synchronized else "not known to be synchronised"
     first = f"the clock of {state.node} shows {local_time(state.now)}, and is {source}"
     if not state.offset_ms:

@@ -148,12 +148,11 @@ class Presence:
         known = self._known.setdefault(route.link.id, _Known())
         async with known.lock:
             loss = replica_status.loss_of(registry.view(), route.bucket, route.link)
-            if replica_status.consent_of(registry.view(), route.bucket, route.remote.target).accepts_missing:
-                pass
-            elif loss is None or _is_outdated(registry.view(), route, loss):
-                await self._look_for_loss(route, known)
-            elif loss.is_mixed or (await _search(route, [*loss.missing, *await _choose(route)]))[0] is None:
-                raise _missing(loss)
+            if not replica_status.consent_of(registry.view(), route.bucket, route.remote.target).accepts_missing:
+                if loss is None or _is_outdated(registry.view(), route, loss):
+                    await self._look_for_loss(route, known)
+                elif loss.is_mixed or (await _search(route, [*loss.missing, *await _choose(route)]))[0] is None:
+                    raise _missing(loss)
             if loss is not None:
                 known.samples, known.copied_count, known.sequence = (), None, -1
                 await registry.propose(LOSS.drop(route.bucket, route.link.target))

@@ -122,7 +122,7 @@ def _mark(start: Start) -> None:
     places += [config.named_registry] if has_outer_registry(config) else []
     directories = [each for each in map(start.survey.at, dict.fromkeys(places)) if each is not None]
     works = [partial(format_marks.mark, each, has_mirrors=found is not None) for each in directories]
-    for each, error in zip(directories, at_once(works, limits.mirror_files_seconds) if works else [], strict=True):
+    for each, error in zip(directories, at_once(works, limits.mirror_files_seconds), strict=True):
         if error is not None and found is None and not each.blobs_id:
             raise error
         if error is not None:

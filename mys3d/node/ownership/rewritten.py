@@ -27,9 +27,7 @@ def rewritten_among(directories: Sequence[Directory]) -> list[Directory]:
     unmarked = {each: record for each, record in records.items() if record.format == UNMARKED_FORMAT}
     mirrors = [each for each, record in unmarked.items() if record.is_mirror and each.node]
     mirrors = [each for each in mirrors if each.history.lineage.confirmed]
-    results = (
-        at_once([partial(_has_older_rows, each) for each in mirrors], limits.mirror_open_seconds) if mirrors else []
-    )
+    results = at_once([partial(_has_older_rows, each) for each in mirrors], limits.mirror_open_seconds)
     foreign = [unmarked[each].newest for each, result in zip(mirrors, results, strict=True) if result is True]
     return [
         each
@@ -51,10 +49,8 @@ def _has_older_rows(mirror: Directory) -> bool:
 
     Rows that cannot be read prove nothing: the start deals with them.
     """
-    from mys3d.consensus.linked_store import (  # every command loads this module, and few need these
-        linked_rows,
-        store_in,
-    )
+    # Every command loads this module, and few need RocksDB.
+    from mys3d.consensus.linked_store import linked_rows, store_in
     from mys3d.registry import queries
     from mys3d.registry.codec import RowDamaged
 
