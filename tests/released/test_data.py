@@ -90,8 +90,7 @@ def of_second(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
     params=[
         *(pytest.param((THIRD, name), marks=pytest.mark.slow) for name in (KILLED, STOPPED, BACKUP)),
         (FOURTH, KILLED),
-        pytest.param((FOURTH, STOPPED), marks=pytest.mark.campaign),  # test_tiered.py opens stopped disks in CI
-        pytest.param((FOURTH, BACKUP), marks=pytest.mark.slow),
+        *(pytest.param((FOURTH, name), marks=pytest.mark.slow) for name in (STOPPED, BACKUP)),
     ],
     ids=lambda pair: "{}-{}".format(*pair),
 )

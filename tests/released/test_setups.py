@@ -24,8 +24,6 @@ from tests.released.test_data import restore
 
 Start = Callable[..., None]
 each_release = pytest.mark.parametrize("writer", [THIRD, FOURTH], ids=str)
-# test_tiered.py restores a backup of 0.13, and checks its locks and stamps.
-WITHOUT_0_13_IN_CI = [THIRD, pytest.param(FOURTH, marks=pytest.mark.campaign)]
 
 
 @pytest.fixture
@@ -65,7 +63,7 @@ def test_coded_disks_are_exported(writer: Release, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("writer", WITHOUT_0_13_IN_CI, ids=str)
+@each_release
 def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start, tmp_path: Path) -> None:
     node = AskedNode("n1", tmp_path / "restored")
     restore(tmp_path / setups.CODED_BACKUP, node.data, ROOT_KEY)
@@ -77,7 +75,7 @@ def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start,
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("writer", WITHOUT_0_13_IN_CI, ids=str)
+@each_release
 def test_old_snapshots_are_locked_and_old_objects_raise_the_alarm(start: Start, tmp_path: Path) -> None:
     node = setups.coded_node(tmp_path)
     start(node)
@@ -124,7 +122,7 @@ def test_a_witness_still_lets_one_of_two_machines_serve(start: Start, tmp_path: 
 
 @pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting disks needs root")
-@pytest.mark.parametrize("release", WITHOUT_0_13_IN_CI, indirect=True, ids=str)
+@pytest.mark.parametrize("release", [THIRD, FOURTH], indirect=True, ids=str)
 def test_no_command_for_a_copy_reaches_disks_that_were_upgraded_in_place(release: Software, tmp_path: Path) -> None:
     with setups.coded_machine(release, tmp_path) as node, ExitStack() as ending:
         node.stop()
