@@ -2,8 +2,8 @@
 
 Law: nothing is removed while a backup is made into the same place, because that backup relies on existing files. Each
 run writes its lock first, and then looks for others: of two that begin together at least one sees the other.
-A lock is dead only if it is old both by the clocks of the two machines and by that of the destination. A run that
-removes deletes such a lock before it ignores it, so its owner gives up if it is alive after all.
+A lock is dead only if it is old both by the clocks of the two machines and by that of the destination. Before a run
+removes files, it deletes the dead locks, so that an owner that is alive after all notices this and stops.
 """
 
 import os
@@ -95,11 +95,11 @@ class Lock:
         return [f"{each.host} ({each.file})" for each in locks if each.is_live]
 
     def other_locks(self, work: str = "") -> list["LockFile"]:
-        """All but this one, or those of one kind. Raises Unavailable."""
+        """The other locks in the destination; with `work`, only those of that kind. Raises Unavailable."""
         listed = self.place.files(LOCKS)
         own = listed.pop(self.name, None)  # its date is the present by the clock of the destination
         found = ((file, info, self.place.get(file)) for file, info in listed.items() if file.startswith(LOCKS + work))
-        return [_judged(file, _sign_in(data), info, own) for file, info, data in found if data is not None]
+        return [_lock_file(file, _decode_sign(data), info, own) for file, info, data in found if data is not None]
 
 
 class LockFile(NamedTuple):
@@ -111,17 +111,17 @@ class LockFile(NamedTuple):
 
 def damaged_locks(place: Place) -> list[str]:
     """Raises Unavailable."""
-    return [file for file in place.names(LOCKS) if (data := place.get(file)) is not None and _sign_in(data) is None]
+    return [file for file in place.names(LOCKS) if (data := place.get(file)) is not None and _decode_sign(data) is None]
 
 
-def _sign_in(data: bytes) -> _Sign | None:
+def _decode_sign(data: bytes) -> _Sign | None:
     try:
         return decode_json(data, _Sign)
     except (msgspec.DecodeError, UnicodeDecodeError):
         return None
 
 
-def _judged(file: str, sign: _Sign | None, info: FileInfo, own: FileInfo | None) -> LockFile:
+def _lock_file(file: str, sign: _Sign | None, info: FileInfo, own: FileInfo | None) -> LockFile:
     """A damaged lock may belong to a live run. One from the far future was left before a clock was corrected."""
     is_recent = own is None or abs(own.modified_at - info.modified_at) < limits.backup_lock_seconds
     if sign is None:

@@ -143,8 +143,8 @@ def _split(
 ) -> tuple[list[Manifest], list[Manifest], tuple[str, ...]]:
     """The first `keep` good backups, those that can be removed, and the names of those that stay for their dates.
 
-    A backup is removed once `keep` good ones stay that are newer both by their order and by their dates. Those that a
-    jump of the clock has caused do not count.
+    A backup is removed once `keep` good ones stay that are newer both by their order and by their dates. A backup that
+    ran early because the clock jumped is not one of the `keep`.
     """
     good, old, later = list[Manifest](), list[Manifest](), list[str]()
     dates = [Dates(each.taken_at, each.counted_at) for each in reversed(newest_first)]

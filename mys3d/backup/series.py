@@ -1,8 +1,8 @@
 """Which backups belong to one history of a cluster.
 
-Invariant: a run continues a series only if its state has passed through the last backup of that series, or that backup
-through its state. Otherwise it begins another. Backups below level 5 have no timeline: those of a cluster are one
-series, which the first run with a timeline takes over unless the numbers of its log speak against that.
+Invariant: a run continues a series only if its state descends from the last backup of that series, or that backup from
+its state. Otherwise it begins another series. Backups below level 5 have no timeline. Those of one cluster form one
+series, which the first run with a timeline takes over unless one of them has a later position in the log.
 Source: docs/decisions/0130-each-history-has-its-own-series.md.
 """
 
@@ -32,9 +32,9 @@ def grouped(manifests: Sequence[Manifest]) -> dict[str, list[Manifest]]:
 
 
 def history_of(rows: Reader, manifests: Sequence[Manifest], name: str) -> History | None:
-    """That of a new backup of these rows. None: the cluster is below level 5.
+    """The history for the manifest of a new backup of these rows. None: the cluster is below level 5.
 
-    `manifests`: all of the destination, oldest first.
+    `manifests`: all those in the destination, oldest first.
     """
     cluster, past = queries.cluster(rows), timeline(rows)
     assert cluster is not None, "a cluster that serves has an id"
@@ -62,15 +62,14 @@ def _may_continue(rows: Reader, own: Sequence[Manifest]) -> bool:
 
 
 def before(manifests: Sequence[Manifest], made: Manifest) -> list[Manifest]:
-    """The backups in the series of `made` whose states it has passed through, newest first. They are of its kind:
-    those with and without blobs are counted apart."""
+    """The ancestors of `made` in its series, newest first. Backups with and without blobs are counted separately."""
     series = next(each for each in grouped(manifests).values() if made in each)
     alike = (each for each in reversed(series) if each != made and each.has_blobs == made.has_blobs)
     return [each for each in alike if each.index <= made.index and not _has_parted(each, made)]
 
 
 def _has_parted(earlier: Manifest, made: Manifest) -> bool:
-    """Two clones that back up at the same moment both continue one series, once."""
+    """True if the two have diverged. Clones that back up at the same moment each add one backup to the same series."""
     if earlier.history is None or made.history is None:
         return False
     stage, past = earlier.history.timeline.stages[-1], made.history.timeline

@@ -197,7 +197,7 @@ class Backup:
         return manifest
 
     def manifest(self, plan: Plan, secrets: Secrets, rows: Sequence[str] = (), lost: Sequence[str] = ()) -> Manifest:
-        """Writes nothing but the lock."""
+        """The manifest of this backup. It may claim a name in the lock, and writes no other file."""
         cluster, began_at = queries.cluster(self._rows), self._going.began_at
         assert cluster is not None, "a cluster that serves has an id"
         index, term = queries.applied(self._rows)

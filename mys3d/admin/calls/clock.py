@@ -14,7 +14,7 @@ class ClockState:
 
     node: str
     now: int  # by the clock of that node's machine
-    counted: int  # the committed time, continued by running time
+    counted: int  # the last committed time, plus the running time since then
     offset_ms: int  # by how much `now` is ahead of that; negative: behind; 0: the clock is believed
     is_synchronized: bool  # as the kernel reports it
 
@@ -26,12 +26,12 @@ class ShowClock(Request[ClockState], frozen=True):
 
 @call("clock-confirm", Right.CHANGE, is_local=True)
 class ConfirmClock(Request[ClockState], frozen=True):
-    """Have the cluster believe the clock of the node that is called. Locks end and data expires by it from then on.
+    """Confirm that the clock of the node that is called is right, and set the cluster's time to it.
 
-    It needs the cluster key, on the machine of that node.
+    Locks end and data expires by that time from then on. The call needs the cluster key, on the machine of that node.
     """
 
     offset_ms: Annotated[
         Annotated[int, Meta(ge=-(2**62), le=2**62)] | None,
-        Meta(description="Only if the call clock still gives about this offset."),
+        Meta(description="Refuse unless the clock still has about this offset, as `clock` reported it."),
     ] = None

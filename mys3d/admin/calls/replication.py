@@ -129,7 +129,7 @@ class RetryReplication(Request[ProbedLink], frozen=True):
         bool, Meta(description="From now on, replace replicas that may be newer than this restored cluster.")
     ] = False
     accept_missing: Annotated[
-        bool, Meta(description="From now on, go on if the target has none of its copies: it removes them by itself.")
+        bool, Meta(description="From now on, keep replicating if the target has removed all its copies.")
     ] = False
 
 

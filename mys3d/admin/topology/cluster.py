@@ -42,7 +42,7 @@ async def settings(
         await refuse_without_plan(ports, missing, scrub, given["survive"], given["erasure_coding"])
     if given["disk_tiering"] is not None:
         await refuse_tiering_without_plan(ports, given["disk_tiering"])
-    # One that stays is left out: it would undo a change that is made meanwhile, or pass for the confirmation of a plan.
+    # Proposing an unchanged value could undo a concurrent change, or count as the confirmation of a plan.
     present = queries.settings(ports.registry.view())
     staying = {name: None for name in PLACING_SETTINGS if given[name] == getattr(present, name)}
     return await change_settings(ports, msgspec.structs.replace(request, **staying))

@@ -318,7 +318,7 @@ def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _C
 
 
 def _with_confirmation(reports: Reports, confirm_move: Callable[[], None], change: _Change) -> _Change:
-    """The node learns that the plan of this change has named the move of its last mirror off the hard disks."""
+    """If the plan says that the last mirror leaves the hard disks, beginning the change also permits that move."""
 
     async def begin() -> None:
         await change.begin()
@@ -328,7 +328,7 @@ def _with_confirmation(reports: Reports, confirm_move: Callable[[], None], chang
 
 
 def _moves(reports: Reports, change: _Change) -> list[Message]:
-    """SSDs attract mirrors with tiering, and always those that have to leave their disk."""
+    """The warnings if all mirrors end up on SSDs, because tiering prefers a new SSD or their hard disk is removed."""
     planned, slow = _planned(reports, change), slow_mirrors(reports, reports.node)
     staying = {each.disk for each in planned.directories}
     is_pulled = reports.settings.is_tiered and any(each.disk_class == devices.SSD for each in change.added)

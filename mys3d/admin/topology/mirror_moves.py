@@ -1,7 +1,7 @@
 """Says in a plan that a node will keep its metadata on SSDs only.
 
-A hard disk may be a RAID, which counts as one disk but outlasts what an SSD does not. So the figures of a plan miss
-this step. Invariant: a node takes it only after a plan with one of these sentences.
+A hard disk may be a RAID, which counts as one disk but survives the failure of a drive. So the figures of a plan do not
+show this loss of protection. Invariant: a node makes the move only after a plan with one of these sentences.
 Source: docs/decisions/0129-the-last-mirror-on-a-hard-disk.md.
 """
 
@@ -24,7 +24,7 @@ def slow_mirrors(reports: Reports, node: NodeId) -> list[Mirror]:
 
 
 def move_to_ssds(reports: Reports, node: NodeId, usage: DiskUsage) -> list[Message]:
-    """For a node that prefers SSDs, and will have these disks. Empty: a mirror stays on another disk, or none is."""
+    """The warning if a node that prefers SSDs and has these disks would move its last mirror off the hard disks."""
     mirrors, staying, slow = reports.answers[node].mirrors, staying_of(usage), slow_mirrors(reports, node)
     with_blobs = {each.disk for each in reports.answers[node].disk.directories}
     ssds = {each.disk for each in staying if each.disk_class == devices.SSD}
@@ -41,7 +41,7 @@ def move_to_ssds(reports: Reports, node: NodeId, usage: DiskUsage) -> list[Messa
 
 
 def drop_of_mirrors(reports: Reports, count: int) -> Iterable[Message]:
-    """For a change after which each node keeps `count` mirrors."""
+    """A warning for each node that may lose its last mirror on a hard disk when it keeps only `count` mirrors."""
     for node, answer in reports.answers.items():
         fast_count = sum(each.is_current and each.is_ssd for each in answer.mirrors.each)
         if count < answer.mirrors.wanted_count and fast_count >= count and (slow := slow_mirrors(reports, node)):

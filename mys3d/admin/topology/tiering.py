@@ -56,7 +56,7 @@ async def set_tiering(ports: Ports, missing: MissingCopies, scrub: Scrub, reques
         plan = msgspec.structs.replace(plan, notes=(*plan.notes, waits))
     if request.dry_run:
         return plan
-    # Each node takes `on` for the confirmation of this plan, also if tiering is on already.
+    # Nodes treat a proposed `on` as the confirmation of this plan, so it is proposed even if tiering is on already.
     if request.state is not queries.settings(ports.registry.view()).disk_tiering or _moves(reports, request.state):
         await ports.registry.propose(ChangeSettings(disk_tiering=request.state))
     return msgspec.structs.replace(plan, is_begun=True)
@@ -75,7 +75,7 @@ def plan_tiering(reports: Reports, stored: Stored, state: DiskTiering) -> Storag
     before = setup_of(reports)
     if state is before.settings.disk_tiering:
         moves = _moves(reports, state)
-        if moves and (silent := before.machines.keys() - reports.answers.keys()):  # they would take it for theirs too
+        if moves and (silent := before.machines.keys() - reports.answers.keys()):  # the plan omits their moves
             raise Rejected(Reason.DISKS_UNFIT, Message("survive.disks-unknown", nodes=reports.named(silent)))
         notes = tuple(each for each in _notes(reports, before) if not each.is_a("tiering.mirror-awaits-plan"))
         return with_moves(plan_of(Message("tiering.stays", state=state.value), before, before, stored, 0, notes), moves)

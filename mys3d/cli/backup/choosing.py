@@ -31,7 +31,10 @@ series_option: Final = click.option(
 def choose_backup(
     place: Place, source: str, name: str | None, series_id: str | None = None, *, skips_damaged: bool = False
 ) -> Manifest:
-    """The backup of this name, else the newest; says whose it is. `skips_damaged`: the newest with a manifest."""
+    """Choose the backup of this name, or else the newest, and print its cluster and series.
+
+    `skips_damaged`: take the newest one that has an intact manifest.
+    """
     if name and series_id:
         raise Failure("expected --backup or --series, found both", code=Exit.USAGE)
     names, readable = backup_names(place, source, name), backups_in(place).readable
@@ -48,7 +51,7 @@ def choose_backup(
 
 
 def series_named(manifests: Sequence[Manifest], prefix: str) -> list[Manifest]:
-    """The backups of the one series whose id begins so. Ends the command if there is no such one."""
+    """The backups of the series whose id starts with `prefix`. Raises Failure unless exactly one series matches."""
     groups = series.grouped(manifests)
     found = [backups for series_id, backups in groups.items() if series_id.startswith(prefix.lower())]
     if len(found) != 1:
@@ -59,24 +62,24 @@ def series_named(manifests: Sequence[Manifest], prefix: str) -> list[Manifest]:
 
 
 def series_ids(manifests: Sequence[Manifest]) -> dict[str, str]:
-    """By the name of the backup."""
+    """Map the name of each backup to the id of its series."""
     return {each.name: series_id for series_id, backups in series.grouped(manifests).items() for each in backups}
 
 
 def described(ids: Mapping[str, str], backup: Manifest) -> str:
-    """`ids`: as `series_ids` returns them."""
-    whose = _whose(backup, ids[backup.name])
+    """Describe a backup in one line. `ids`: the result of `series_ids`."""
+    whose = _owner(backup, ids[backup.name])
     return f"backup {backup.name} of {whose} ({counted(backup.objects_count, 'object')}, {local_time(backup.taken_at)})"
 
 
 def series_lines(manifests: Sequence[Manifest], name: str | None) -> Iterator[str]:
-    """Whose the backups are, or the one of this name."""
+    """One line for each series, with its cluster and its number of backups. With `name`, only for that backup."""
     for series_id, backups in series.grouped(manifests).items():
         if count := sum(name in (None, each.name) for each in backups):
-            yield f"{counted(count, 'backup')} of {_whose(backups[0], series_id)}"
+            yield f"{counted(count, 'backup')} of {_owner(backups[0], series_id)}"
 
 
-def _whose(backup: Manifest, series_id: str) -> str:
+def _owner(backup: Manifest, series_id: str) -> str:
     return f"cluster {backup.cluster_id.hex()[:ID_CHARS]}, series {series_id[:ID_CHARS]}"
 
 

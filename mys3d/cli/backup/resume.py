@@ -58,13 +58,13 @@ def resume(context: click.Context, names: tuple[str, ...], data: str | None, as_
 
 
 def _describe(replication: list[str], events: list[str], schedules: list[str]) -> str:
-    """Empty: there is nothing."""
+    """List these targets and schedules in one phrase, which is empty if there are none."""
     parts = {"replication to": replication, "events to": events, "the backup schedule": schedules}
     return "; ".join(f"{words} {', '.join(names)}" for words, names in parts.items() if names)
 
 
 def say_paused(paused: Paused, data: str) -> None:
-    """Tell what a new cluster does not do yet."""
+    """Print what is paused in a restored or recovered cluster, and how to resume it."""
     if listed := _describe(*paused):
         echo(f"paused, because the original may have gone on: {listed}", err=True)
         echo(with_data("if this cluster replaces the original, run after the start: mys3d resume", data), err=True)

@@ -190,7 +190,7 @@ def _capability_lines(link: calls.ProbedLink, indent: str) -> Iterator[str]:
 @replicate.command("retry")
 @_name_option
 @click.option("--overwrite", is_flag=True, help="From now on, replace replicas that may be newer than this cluster.")
-@click.option("--accept-missing", is_flag=True, help="From now on, go on if the target has removed all its copies.")
+@click.option("--accept-missing", is_flag=True, help="From now on, continue if the target has removed all its copies.")
 @data_option
 @json_option
 @click.argument("bucket")
