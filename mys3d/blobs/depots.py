@@ -207,11 +207,15 @@ class Depots:
                 log.info("blobs.ignored", folder=str(folder.path), why="this disk was removed or replaced")
 
     def _warn_of_additions(self, used: Mapping[Path, bytes]) -> None:
-        """`used`: the directories before this start. The start command adds one without a plan that names the risk."""
-        for depot in self.each if used else ():
-            if depot.directory.folder not in used and depot.id not in used.values():
+        """Log the risk of each disk that the start command has added, since no plan has named it.
+
+        `used`: the directories before this start, with their ids.
+        """
+        present = {each.directory.folder: each.id for each in self.each} if used else {}
+        for folder, directory_id in present.items():
+            if folder not in used and directory_id not in used.values():
                 risk = str(Message("blobs.added-without-plan"))
-                log.warning("blobs.added_without_plan", folder=str(depot.directory.folder), risk=risk)
+                log.warning("blobs.added_without_plan", folder=str(folder), risk=risk)
 
     def _warn_of_system_disk(self) -> None:
         """A new directory there, beside others on disks of their own, is probably a typing mistake."""

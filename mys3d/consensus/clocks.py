@@ -1,7 +1,7 @@
 """The time on which the voters agree.
 
 Invariant: a leader appends a proposal only if a majority of the voters vouches for its time. If no majority agrees, the
-voter whose clock continues the committed time is believed, and if there is none, nothing is appended. The clocks of the
+voter whose clock matches the counted time is believed, and if none matches, nothing is appended. The clocks of the
 voters arrive with their replies, and are carried forward by the leader's monotonic clock.
 """
 
@@ -73,7 +73,10 @@ class Clocks:
         return len(self._times(others)) >= _majority(others) and self.latest(others) is None
 
     def _agreed(self, others: Collection[Node]) -> float | None:
-        """The time of a majority, or else the one that continues the committed time. None: there is no such time."""
+        """The time on which a majority agrees, or else that of the voter whose clock matches the counted time.
+
+        None: too few voters have replied, or no clock matches.
+        """
         times, majority = self._times(others), _majority(others)
         if len(times) < majority:
             return None

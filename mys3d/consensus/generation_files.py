@@ -100,7 +100,7 @@ class GenerationFiles:
         return sorted(files, key=lambda each: (each in proofs, each.name)) if proofs else []
 
     def bar_older_software(self, *, has_mirrors: bool) -> None:
-        """For a registry outside the data directory, to which the settings of a clone lead too. Raises OSError.
+        """Keep releases before 0.14 out of a separate registry, which a clone's settings also name. Raises OSError.
 
         LIMIT: with mirrors, a file system without links gets no bar, since 0.12 would delete rows that it cannot open.
         It then opens them, and refuses their level.

@@ -43,7 +43,7 @@ class Timekeeper:
         return Reading(wall, counted if counted is not None and is_gap(wall - counted) else wall)
 
     def expected(self) -> tuple[int, ...]:
-        """What a clock shows that continues the committed time. A second time continues an unconfirmed clock."""
+        """The times that a clock may show without a jump: the counted time, and that plus the committed offset."""
         counted = self._counted()
         return () if counted is None else (counted, counted + self._committed_offset_ms)
 

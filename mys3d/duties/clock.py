@@ -1,4 +1,4 @@
-"""Ends the doubt about the time when there is proof: a synchronised kernel, or a member that ran through the gap.
+"""Confirms the time when there is proof: a synchronised kernel, or a member that kept running during the gap.
 
 Invariant: it proposes nothing while this node and the registry both believe the clock, so an idle node stays idle.
 Source: docs/decisions/0127.
@@ -24,12 +24,12 @@ log = structlog.get_logger("mys3d.duties")
 
 
 def _is_counted(ports: Ports) -> bool:
-    """False while some member believes any time that a majority of the voters has reached."""
+    """True once all members run a release that keeps a counted time."""
     return members.lowest_level(ports.registry.view()) >= members.COUNTED_TIME
 
 
 class Timekeeping:
-    """The part of one node."""
+    """Compares the clock of this node with the counted time, and proposes what follows from a difference."""
 
     def __init__(self, ports: Ports) -> None:
         self._ports: Final = ports
@@ -54,7 +54,7 @@ class Timekeeping:
         await self._expire_keys()
 
     async def finish(self) -> None:
-        """Before a planned stop. An idle cluster commits nothing, and its next start would take that time for a gap."""
+        """Commit the time before a planned stop. Otherwise the next start would count an idle period as a stop."""
         registry = self._ports.registry
         with trio.move_on_after(limits.clock_stop_seconds):
             try:

@@ -18,7 +18,7 @@ _STAYS: Final = (errno.ENOENT, errno.ENOTEMPTY, errno.EEXIST, errno.ENOTDIR, err
 
 
 def own_in(folder: Path, names: re.Pattern[str]) -> list[Path]:
-    """In order. Empty if there is no such folder. Raises OSError."""
+    """The entries whose names match, sorted by name. A missing folder has none. Raises OSError."""
     return [path for path in list_matching(folder, "*") if names.fullmatch(path.name)]
 
 

@@ -28,7 +28,7 @@ OTHER_SOURCE: Final = Message("imports.other-source")
 
 
 class Deletions:
-    """Of one run of a job."""
+    """Checks the identity of the source and the budget of the plan, for one run of an import job."""
 
     def __init__(self, ports: ObjectPorts, source: Source, progress: Progress) -> None:
         self._ports, self._source, self._progress = ports, source, progress
@@ -39,7 +39,10 @@ class Deletions:
         self._planned: frozenset[Finding] | None = None  # None: not read yet
 
     async def confirm_source(self) -> None:
-        """Concurrent callers share a question that began after their calls. Raises Unusable, Unavailable."""
+        """Check that the source still has the same identity. Raises Unusable, Unavailable.
+
+        Concurrent callers share one request, provided that it began after their calls.
+        """
         needed = self._asked_count + 1
         async with self._asking:
             if self._answered_number < needed:
@@ -57,7 +60,7 @@ class Deletions:
 
     @property
     def is_plan_used_up(self) -> bool:
-        """False while there is no confirmed plan."""
+        """True once the import has deleted as many versions as its confirmed plan allows. Planning has no limit."""
         job = self._progress.job
         return job.pass_number > 0 and job.deleted_versions >= job.plan.deleted_versions
 

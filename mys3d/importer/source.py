@@ -73,7 +73,7 @@ class Download:
 
 
 class Identified(msgspec.Struct, frozen=True):
-    """What is at the place of the source now."""
+    """The identity that the source reports now."""
 
     identity: str
     # By name, if the identity is only an address, and the store is known never to change these dates.
@@ -92,7 +92,7 @@ class Source(Protocol):
         ...
 
     async def identify(self) -> Identified:
-        """Ask again. Raises Unusable."""
+        """Read the identity of the source again. Raises Unusable."""
         ...
 
     async def notes(self) -> list[str]:

@@ -1,10 +1,10 @@
 """The one answer to whether the time can be trusted.
 
 A boot three years ahead looks like three years switched off. So beside the machine's clock the cluster has a counted
-time, which continues the committed time by the time that nodes have been running. While the two are close, the clock
+time: the last committed time, plus the time that nodes have been running since. While the two are close, the clock
 is believed. After a jump or a long gap they differ until the time is confirmed.
 
-Invariant: what ends goes by the earlier of the two, and what begins by the later one, so nothing ends early.
+Invariant: expiry uses the earlier of the two times, and new dates use the later one, so nothing expires early.
 Source: docs/decisions/0127.
 """
 
@@ -40,7 +40,7 @@ class Reading(msgspec.Struct, frozen=True, gc=False):
 
 
 class Offset(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What a proposal says of its time, from level 5 on."""
+    """How the time of a proposal relates to the counted time, from level 5 on."""
 
     ms: int  # as `Reading.offset_ms`
     confirmations_count: int  # that the proposer knew: a later confirmation has replaced the time that it counted from
@@ -56,12 +56,12 @@ class Correction(NamedTuple):
 
 
 def time_for(date: int, trusted: Instant, corrections: Sequence[Correction]) -> Instant:
-    """The time by which something with this date ends, so that it is not older than it is."""
+    """The time to compare with the expiry of something that has this date. It is earlier if the date was too early."""
     if not corrections:
         return trusted
     return Instant(trusted - max((each.step_ms for each in corrections if each.first <= date <= each.last), default=0))
 
 
 def is_gap(difference_ms: float) -> bool:
-    """True when two times are too far apart for one to continue the other."""
+    """True when two times differ by so much that the clock has jumped, or the cluster was stopped."""
     return abs(difference_ms) > limits.clock_gap_ms_max

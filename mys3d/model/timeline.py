@@ -1,9 +1,9 @@
-"""The past of a cluster's state, by which two clusters with one id tell whether either continues the other.
+"""The ancestry of a cluster's state, which tells whether one of two states with the same id descends from the other.
 
 A recovery, a clone and a rollback all keep the cluster id, and reuse log indexes and terms. So each term in which a
 backup is made gets a random token, and each recovery is recorded. Both are rows, so they are cloned and rolled back
 together with the state that they describe.
-Invariant: one state continues another only if it has that state's token. Numbers and dates alone never decide this.
+Invariant: one state descends from another only if it has that state's token. Numbers and dates alone never decide this.
 Source: the timelines of PostgreSQL.
 """
 

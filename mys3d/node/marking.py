@@ -34,7 +34,7 @@ class Marking:
     def __init__(self, ports: Ports, metadata: Metadata, marks: Marks, announce: Callable[[], Awaitable[None]]) -> None:
         is_copy = marks.lineage.is_new_fork
         self._may_have_branched: Final = metadata.is_old_state or metadata.is_forced or is_copy
-        # Members refuse one that was rolled back alone, unless it is forced. So if they take it, they are as old.
+        # Peers refuse a member that was rolled back alone, unless it is forced. If they accept it, they are old too.
         self._is_old_with_peers: Final = metadata.is_old_state and not (metadata.is_forced or is_copy)
         self.history_is_known: Final = trio.Event()  # until then, nothing may be sent to the outside
         if not self._may_have_branched:

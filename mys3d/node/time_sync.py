@@ -41,7 +41,7 @@ class Timex(ctypes.Structure):
 
 
 async def is_synchronized(now_ms: int) -> bool:
-    """`now_ms`: the time that this process sees. The kernel's word holds only for the kernel's time."""
+    """`now_ms`: the time that this process sees. If it differs from the kernel's, the result is False."""
     if sys.platform != "linux":
         return False
     try:

@@ -140,8 +140,8 @@ def bodies_dead(reader: Reader, died_until: Instant, count_max: int | None = Non
     )
 
 
-def bodies_of_the_future(reader: Reader, after: Instant) -> tuple[list[BodyId], list[BodyId]]:
-    """Some bodies that were staged, and some that died, at a later date: by a clock that was ahead."""
+def bodies_dated_after(reader: Reader, after: Instant) -> tuple[list[BodyId], list[BodyId]]:
+    """A page of the staged bodies and one of the dead bodies that a clock which was ahead has dated after this time."""
     expires_after = after + limits.staged_lifetime_ms
     staged = (
         key for key, row in first_rows(reader, keys.UNFINISHED) if decode_unfinished(row).expires_at > expires_after

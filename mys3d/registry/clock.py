@@ -86,7 +86,7 @@ def _merged(one: Correction, other: Correction) -> Correction:
 
 
 def _delay_of_merging(one: Correction, other: Correction) -> int:
-    """How many dates would end late, times by how much."""
+    """The cost of merging two corrections: the span of dates that would expire late, multiplied by the delay."""
     whole, first, second = ((each.last - each.first) * each.step_ms for each in (_merged(one, other), one, other))
     return whole - first - second
 
@@ -98,7 +98,7 @@ def _move(tx: Transaction, before: NowRow, after: NowRow, reading: Reading, date
     latest = Instant(highest if highest > date else 0)
     after = replace(after, time=date, counted=counted, offset_ms=reading.offset_ms, latest=latest)
     if date < before.time:
-        _forget_the_future(tx, date)
+        _limit_future_deadlines(tx, date)
     if before.has_pending_locks and (not after.offset_ms or is_gap(after.offset_ms - before.offset_ms)):
         has_more = snapshot_locks.carry_over(tx, before.reading.trusted, reading)
         after = replace(after, has_pending_locks=has_more)
@@ -111,8 +111,8 @@ def _put(tx: Transaction, before: NowRow, after: NowRow) -> NowRow:
     return after
 
 
-def _forget_the_future(tx: Transaction, date: Instant) -> None:
-    """Join tokens would be valid again or for years, and a backup's hold would stop garbage collection for as long."""
+def _limit_future_deadlines(tx: Transaction, date: Instant) -> None:
+    """After the time has gone back, drop the join tokens and shorten a backup's hold. Both could last for years."""
     for token in members.tokens(tx):
         members.drop_token(tx, token.secret_digest)
     if cluster.held_until(tx) > date + limits.gc_hold_ms_max:

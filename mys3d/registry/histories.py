@@ -1,4 +1,4 @@
-"""Where a cluster has continued an earlier state: after a restore or a recovery, as a copy, or after a rollback.
+"""Records where a cluster has branched from an earlier state: by a restore, a recovery, a copy or a rollback.
 
 The former history may have gone on, at the same targets and with the same log indexes.
 Invariant: a new history begins with all targets and backup schedules paused, and the replicas of its versions have
@@ -129,7 +129,7 @@ class BeginHistory(msgspec.Struct, frozen=True, array_like=True, tag="begin-hist
 
 
 class ResumeTargets(msgspec.Struct, frozen=True, array_like=True, tag="resume-targets"):
-    """Let replication and events reach these targets again. One that is not paused is no error."""
+    """Resume replication and events to these targets. Targets that are not paused are ignored."""
 
     ids: tuple[int, ...]
 

@@ -42,7 +42,7 @@ class Moment(msgspec.Struct, frozen=True):
     """The place in the log at which a command is applied, and the registry's clock there. Rules know no other time."""
 
     index: LogIndex
-    now: Instant  # the date of what is made now; nothing ends by it
+    now: Instant  # the date for new rows; expiry uses `trusted`
     effects: Effects = msgspec.field(default_factory=Effects)
     requester: Requester | None = None  # for events; None: the entry does not name one
     is_silent: bool = False  # its changes of objects cause no events

@@ -1,6 +1,6 @@
 """Whether the targets of a bucket have a version, and what is known or allowed at each of them.
 
-Invariant: a target that was found to lack its copies has none, for all that depends on them.
+Invariant: once a target is found to have lost its copies, no version counts as replicated to it.
 """
 
 from collections.abc import Iterator

@@ -81,7 +81,7 @@ class ReleaseSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="releas
 
 
 def extend(tx: Transaction, at: Moment, bucket: BucketId, snapshot: Snapshot, duration_ms: int) -> bool:
-    """Lock a snapshot for so long from now. False: it is locked for longer.
+    """Lock a snapshot for `duration_ms` from now. False: its lock already lasts at least that long.
 
     While the time is unconfirmed, the end of a lock is not known as a date. It then lasts for its duration in running
     time, and `carry_over` keeps the rest of it when the time moves.
@@ -99,8 +99,7 @@ def extend(tx: Transaction, at: Moment, bucket: BucketId, snapshot: Snapshot, du
 
 
 def carry_over(tx: Transaction, before: Instant, after: Reading) -> bool:
-    """The trusted time moves by more than running time: give pending locks what was left of them. True: some are still
-    pending.
+    """Keep the remaining duration of each pending lock when the trusted time jumps. True: some are still pending.
 
     LIMIT: it reads the rows of all snapshots, once for each jump of the clock that follows such a lock.
     """

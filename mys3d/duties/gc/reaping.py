@@ -18,7 +18,7 @@ from mys3d.model.names import BodyId, Instant
 from mys3d.objects.proposals import propose_all
 from mys3d.ports import Ports
 from mys3d.registry import entries, queries
-from mys3d.registry.bodies import bodies_of_the_future
+from mys3d.registry.bodies import bodies_dated_after
 from mys3d.registry.commands import AbandonBody, AbortUpload, Command, Reap
 from mys3d.registry.transaction import Reader
 
@@ -45,7 +45,7 @@ async def _step(ports: Ports, dead_max: int, together_max: int) -> bool:
 
     def look(reader: Reader) -> tuple[list[Command], list[BodyId]]:
         expired, later = queries.bodies_expired(reader, reading.wall), Instant(reading.date + limits.clock_gap_ms_max)
-        staged, died = bodies_of_the_future(reader, later) if entries.latest(reader) > later else ([], [])
+        staged, died = bodies_dated_after(reader, later) if entries.latest(reader) > later else ([], [])
         given_up: list[Command] = [AbandonBody(body, is_expired=True) for body in expired]
         given_up += [AbandonBody(body, is_expired=False) for body in staged]
         given_up += [AbortUpload(*place) for place in queries.uploads_orphaned(reader)]

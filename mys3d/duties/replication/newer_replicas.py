@@ -126,7 +126,7 @@ class NewerReplicas:
 
 
 async def explain(route: Route, entry: Entry, copy: Copy, differences: dict[Kind, Message]) -> Finding:
-    """Tell what the former history may have replicated since from damage. It downloads nothing. Raises Unavailable."""
+    """Distinguish damage from later writes of the former history, without a download. Raises Unavailable."""
     key, version, history = entry.key, entry.version, histories.current(route.ports.registry.view())
     if history is None or version.id > history.resumed_index or (current := await route.remote.stored(key)) is None:
         return Finding(differences)
@@ -153,7 +153,7 @@ def _may_overwrite(route: Route, history: History) -> bool:
 
 
 def _known_version(route: Route, key: ObjectKey, stored: Stored) -> VersionId | None:
-    """The newest version here that the target's object is, as far as its ETag tells."""
+    """The newest local version that matches the target's object by its ETag."""
     newest = replicas.newest_first(route.ports.registry.view(), route.bucket, key)
     for version in islice(newest, limits.replication_step_max):
         if version.is_marker == stored.is_marker and (version.is_marker or version.etag == stored.etag):

@@ -54,16 +54,16 @@ class _Known:
 
     samples: Sequence[Sample] = ()
     copied_count: int | None = None  # of the link; None: this node has not checked it, and has sent it nothing
-    sequence: int = -1  # of the link. While both stand still, the same samples would be chosen again
+    sequence: int = -1  # of the link; the samples are reused until this or `copied_count` changes
     lock: trio.Lock = field(default_factory=trio.Lock)
 
 
 @dataclass(frozen=True, slots=True)
 class _Wanted:
-    """Where the target has to show a sample."""
+    """What the target has to report for a sample, and under which version id."""
 
     size: int
-    version_id: str  # empty: it has none that can be believed
+    version_id: str  # empty: the target has no reliable version id for it
     is_current: bool  # nothing later was sent for its key
     may_be_replaced: bool  # by a later replica of a former history
 
@@ -246,7 +246,7 @@ def _wanted(reader: Reader, route: Route, sample: Sample) -> _Wanted | None:
 
 
 async def _choose(route: Route) -> list[Sample]:
-    """From both ends of the bucket: where keys begin with a date, the last ones expire last."""
+    """Choose samples from both ends of the bucket, because where keys begin with a date, the last ones expire last."""
 
     def read(reader: Reader) -> list[Sample]:
         samples: list[Sample] = []
@@ -265,7 +265,7 @@ async def _choose(route: Route) -> list[Sample]:
 
 
 def _prefix(route: Route) -> str:
-    """Where the keys begin that the link covers."""
+    """The first prefix among the rules of the link."""
     return min((rule.prefix for rule in route.rules.rules if rule.target == route.link.target), default="")
 
 

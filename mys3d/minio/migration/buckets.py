@@ -161,7 +161,7 @@ class _Run:
                     self._write(name, interim)
 
     def _held_back(self, name: str) -> Message | None:
-        """Why a setting stays although the source no longer has it. None: that is not so."""
+        """Why a setting stays although the source no longer has it. None: no removal is held back."""
         if name not in self._values or self._values[name] is not None or self._current(name) is None:
             return None
         return self._draft.holds_back(name, "", SETTINGS[name].title, self._name)

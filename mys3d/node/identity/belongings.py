@@ -64,7 +64,7 @@ def close(config: NodeConfig) -> None:
 
 
 def in_the_way(config: NodeConfig) -> list[Path]:
-    """Somebody else's files that a new node would take for its own. Raises OSError."""
+    """Foreign files that a new node would overwrite or delete, because it uses their names. Raises OSError."""
     if own_in(config.data, _OF_FORMER_NODE):
         return []
     tls = config.data / "tls"

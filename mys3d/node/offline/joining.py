@@ -44,7 +44,7 @@ async def join_cluster(
 
     `replaces`: a dead member. The node gets its name and zone, unless it is configured with its own.
     `is_rejoin`: the directory is that of a former member, and keeps its blobs. A former witness is one again.
-    `discards_writes`: also if it has writes from after a recovery parted it from the cluster.
+    `discards_writes`: also if it has writes that the recovered cluster lacks.
     Raises Unavailable (unreachable, directory not usable, malformed token), Rejected (TOKEN_INVALID, NAME_TAKEN, ...).
     """
     founding.refuse_unfinished(config)

@@ -1,8 +1,8 @@
-"""Finds the lists and mirrors that older software wrote behind the back of their node.
+"""Finds the lists and mirrors that a clone with older software has overwritten.
 
 A clone that runs release 0.12 follows its stored paths into the disks of its original, and replaces their lists and
 mirrors. It leaves their stamps and histories, so these look current, and their lists have the highest number.
-Invariant: only a directory without the mark of 0.14 is suspected, and only a proof condemns it.
+Invariant: only a directory without the mark of 0.14 is suspected, and it is excluded only on proof.
 Source: docs/decisions/0128-old-software-cannot-open-new-disks.md.
 """
 
@@ -22,7 +22,7 @@ _HISTORY_LEVEL: Final = 4  # of 0.13, the first release that keeps a history
 
 
 def rewritten_among(directories: Sequence[Directory]) -> list[Directory]:
-    """These directories are of one node. Reads the rows of its mirrors, until its first start with 0.14."""
+    """The overwritten ones among the directories of a node. Before its first start with 0.14, this reads its rows."""
     records = {each: each.record for each in directories if each.record is not None}
     unmarked = {each: record for each, record in records.items() if record.format == UNMARKED_FORMAT}
     mirrors = [each for each, record in unmarked.items() if record.is_mirror and each.node]
