@@ -189,7 +189,8 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
         if period not in schedule.due(time, self.offset_ms):
             return Applied(at.index)
         taken = schedule.taken | {period: period.start(time, self.offset_ms)}
-        if at.is_unconfirmed and self._was_just_taken(tx, at, taken[period]):
+        has_gone_back = at.reading is not None and (self.previous or 0) > taken[period]
+        if (at.is_unconfirmed or has_gone_back) and self._was_just_taken(tx, at, taken[period]):
             return SCHEDULE.put(self.bucket, replace(schedule, taken=taken)).apply(tx, at)
         name = period.snapshot_name(time, self.offset_ms)
         holder = snapshots.find(tx, self.bucket, name)
@@ -208,16 +209,15 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
         return SCHEDULE.put(self.bucket, schedule).apply(tx, at)
 
     def _was_just_taken(self, tx: Transaction, at: Moment, start: int) -> bool:
-        """True if an earlier boot with this date has taken it, less than a period of running time ago.
+        """True if this period got a snapshot less than a period of running time ago.
 
-        Otherwise each boot with the same wrong date would add a snapshot that stays until that date.
+        Otherwise each boot with the same wrong date would add a snapshot that stays until that date, and each
+        correction of the clock would add one that replaces another.
         """
         return any(
-            at.counted - each.counted_at < self.period.hours * HOUR_MS
+            at.counted - (each.counted_at or each.created_at) < self.period.hours * HOUR_MS
             for each in snapshots.of_bucket(tx, self.bucket)
-            if each.schedule == self.period
-            and each.counted_at
-            and self.period.start(each.created_at, self.offset_ms) == start
+            if each.schedule == self.period and self.period.start(each.created_at, self.offset_ms) == start
         )
 
 

@@ -248,6 +248,17 @@ async def test_boots_ahead_around_a_confirmation_replace_no_snapshot_with_a_righ
     assert right in site.snapshots()
 
 
+async def test_corrections_within_one_hour_add_no_snapshot(site):
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, hourly=2, time_zone="Europe/Berlin"))
+    await site.run(0)
+    await site.run(HOUR)
+    before = site.snapshots()
+    for _ in range(4):
+        await site.boot(3 * YEAR)
+        await site.jump(0)
+    assert [name for name in site.snapshots() if "-2018-" not in name] == before
+
+
 @pytest.mark.parametrize("daily", [3, 20])
 async def test_a_machine_that_runs_two_hours_a_day_without_a_time_source_goes_on_taking_snapshots(
     site, monkeypatch, daily
