@@ -1,9 +1,11 @@
 """Which runs of a series are outdated when the newest few are kept: backups, or the snapshots of a period.
 
 Invariant: nothing goes for the sake of a run that is dated before it, and jumps of the clock do not make a series
-rotate faster than its schedule. A run that such a jump caused does not count, and replaces none at once.
+rotate faster than its schedule. A run that such a jump caused does not count towards the kept number. After a jump, a
+run also stays for as many periods as the schedule keeps, however many newer ones there are.
 """
 
+from bisect import insort
 from collections.abc import Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -42,22 +44,47 @@ def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
     return counts
 
 
-def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: int) -> list[int]:
-    """The positions of those runs, oldest first, that may go. `now`: the date of the present run.
+def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:
+    """The positions of those runs, oldest first, that have enough successors and have stayed for long enough."""
+    replaced = _replaced(runs, on_schedule(runs, period_ms), kept_count, now)
+    return [position for position in replaced if has_served(runs[position:], kept_count, period_ms, now)]
 
-    The newest stay whether or not they count, since their dates may be right. So does one that has not had its period.
+
+def extras(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:
+    """The positions of the runs, oldest first, that stay only because of a jump. They go when there is no room."""
+    counts = on_schedule(runs, period_ms)
+    early = (position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now.date)
+    return sorted({*early, *_replaced(runs, counts, kept_count, now)})
+
+
+def has_served(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> bool:
+    """True unless the clock has jumped since the first of these runs, and it may be younger than the kept periods.
+
+    Its date may be right, and a confirmation may have moved the counted time over a gap that lay before it. So its age
+    is measured from its date as soon as the counted time has reached that, and in running time until then.
     """
-    counts = on_schedule(runs, period_ms)
-    past = [position for position, run in enumerate(runs) if run.date <= now]
-    kept = {*past[-kept_count:], *[position for position in past if counts[position]][-kept_count:]}
-    old = (position for position in past if position not in kept)
-    return [each for each in old if counts[each] or _is_period(abs(runs[-1].time - runs[each].time), period_ms)]
+    if not any(run.counted for run in runs):
+        return True
+    began = max(runs[0].date, runs[0].time) if runs[0].date <= now.time else runs[0].time
+    return _is_period(now.time - began - (kept_count - 1) * period_ms, period_ms)
 
 
-def extras(runs: Sequence[Dates], period_ms: int, now: int) -> list[int]:
-    """The positions of the earlier runs that do not count, which go first when there is no room."""
-    counts = on_schedule(runs, period_ms)
-    return [position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now]
+def _replaced(runs: Sequence[Dates], counts: Sequence[bool], kept_count: int, now: Dates) -> list[int]:
+    """The positions of the runs that have `kept_count` successors which are not dated before them.
+
+    A run that does not count can be replaced by any other, or boots with the same wrong date would pile them up.
+    """
+    positions: list[int] = []
+    every, counting = list[int](), list[int]()  # the dates of the later runs, in ascending order
+    for position, run in reversed(list(enumerate(runs))):
+        dates = counting if counts[position] else every
+        if len(dates) >= kept_count and dates[-kept_count] >= run.date:
+            positions.append(position)
+        if run.date <= now.date:
+            insort(every, run.date)
+            if counts[position]:
+                insort(counting, run.date)
+    return positions[::-1]
 
 
 def _is_period(elapsed_ms: int, period_ms: int) -> bool:

@@ -5,7 +5,8 @@ command for a newer one that is due or that lowers the count, and only one that 
 locked nor held. Source: docs/decisions/0073-snapshot-schedules-keep-by-count.md, and 0123-locked-snapshots.md.
 """
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from itertools import count
 from typing import Final
 
@@ -26,6 +27,7 @@ from mys3d.registry.snapshots import SCHEDULE, CreateSnapshot
 from mys3d.registry.transaction import Reader, Transaction
 
 _WHOLE_PERCENT: Final = 100
+_Rule = Callable[[Sequence[Dates], int, int, Dates], list[int]]  # `outdated` or `extras`
 
 
 class PendingSchedule(msgspec.Struct, frozen=True, array_like=True):
@@ -198,6 +200,7 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
             name = _unused_name(tx, self.bucket, name)
         if at.reading is not None and len(snapshots.of_bucket(tx, self.bucket)) >= limits.snapshots_max:
             _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))  # their locks may have ended
+            _make_room(tx, at, self.bucket, schedule.settings)
         outcome = CreateSnapshot(self.bucket, name, period.value).apply(tx, at)
         if isinstance(outcome, Rejected) and outcome.reason is not Reason.NAME_TAKEN:  # taken: it has its snapshot
             schedule = replace(schedule, trouble=outcome.detail, failing_since=schedule.failing_since or time)
@@ -205,6 +208,7 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
             if schedule.protects and isinstance(outcome, Applied):
                 _protect(tx, at, self.bucket, schedule.settings)
             _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))
+            _make_room(tx, at, self.bucket, schedule.settings)
             schedule = replace(schedule, taken=taken, trouble="", failing_since=0)
         return SCHEDULE.put(self.bucket, schedule).apply(tx, at)
 
@@ -258,20 +262,34 @@ def _protect(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSe
 
 
 def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period, kept_count: int) -> None:
-    present = snapshots.of_bucket(tx, bucket)
-    own = [snapshot for snapshot in present if snapshot.schedule == period]
-    needed = (*snapshots.in_use(tx, bucket), *(each.id for each in mass_changes.held(tx, bucket, present)))
-    dates = [Dates(each.created_at, each.counted_at) for each in own]
-
-    def unprotected(positions: list[int]) -> list[Snapshot]:
-        chosen = (own[position] for position in positions)
-        return [each for each in chosen if each.id not in needed and each.locked_until <= at.trusted]
-
-    expired = unprotected(outdated(dates, kept_count, period.hours * HOUR_MS, at.now))
-    if not expired and len(present) >= limits.snapshots_max - len(Period):  # the next ones must find room
-        expired = unprotected(extras(dates, period.hours * HOUR_MS, at.now))[:1]
-    if expired:
+    if expired := _deletable(tx, at, bucket, period, kept_count, outdated):
         snapshots.delete(tx, bucket, expired)
+
+
+def _make_room(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSettings) -> None:
+    """Delete a snapshot that stays only because of a jump, if there is no slot for the undo snapshot of a restore.
+
+    The period that has most of them gives up its oldest, so that one period cannot crowd out another.
+    """
+    if at.reading is None or snapshots.room(tx, bucket, settings) > 0:
+        return
+    counts = Counter(each.schedule for each in snapshots.of_bucket(tx, bucket))
+    crowded = (period for period in Period if counts[period] > settings.slots.of(period) > 0)
+    choices = [_deletable(tx, at, bucket, period, settings.retention.of(period), extras) for period in crowded]
+    if any(choices):
+        snapshots.delete(tx, bucket, max(choices, key=len)[:1])
+
+
+def _deletable(
+    reader: Reader, at: Moment, bucket: BucketId, period: Period, kept_count: int, choose: _Rule
+) -> list[Snapshot]:
+    """The snapshots of a period that this rule chooses, and that are neither locked, held nor in use."""
+    present = snapshots.of_bucket(reader, bucket)
+    own = [snapshot for snapshot in present if snapshot.schedule == period]
+    needed = (*snapshots.in_use(reader, bucket), *(each.id for each in mass_changes.held(reader, bucket, present)))
+    dates, now = [Dates(each.created_at, each.counted_at) for each in own], Dates(at.now, at.counted)
+    chosen = (own[position] for position in choose(dates, kept_count, period.hours * HOUR_MS, now))
+    return [each for each in chosen if each.id not in needed and each.locked_until <= at.trusted]
 
 
 def check_protection(reader: Reader) -> Iterator[str]:

@@ -14,6 +14,7 @@ from mys3d.registry.commands import (
     CancelOperation,
     ConfirmTime,
     CreateLockedSnapshot,
+    CreateSnapshot,
     CreateToken,
     DeleteSnapshot,
     LockBucket,
@@ -257,6 +258,41 @@ async def test_corrections_within_one_hour_add_no_snapshot(site):
         await site.boot(3 * YEAR)
         await site.jump(0)
     assert [name for name in site.snapshots() if "-2018-" not in name] == before
+
+
+async def test_daily_boots_with_the_same_future_date_do_not_pile_up_snapshots(site):
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, daily=2))
+    await site.run(0)
+    await site.run(20 * HOUR)
+    for _ in range(40):
+        await site.run(4 * HOUR)
+        await site.boot(NOW + 20 * YEAR - site.clock.date)
+        await site.jump(0)
+        await site.run(20 * HOUR)
+    assert len(site.snapshots()) <= 8
+
+
+@pytest.mark.parametrize("alarm_percent", [0, 50])
+async def test_a_machine_that_is_often_off_keeps_a_slot_for_a_restore_and_each_period(site, monkeypatch, alarm_percent):
+    monkeypatch.setattr(limits, "snapshots_max", 24)
+    counts = SetSnapshotSchedule(site.bucket, daily=6, weekly=3)
+    await site.registry.propose(SetProtectedSchedule(counts, alarm_percent=alarm_percent))
+    for _ in range(70):
+        await site.run(HOUR)
+        await site.boot(off_ms=23 * HOUR)
+        await site.registry.propose(SweepSnapshots(site.bucket))
+    assert {"weekly-2015-12-14", "weekly-2015-12-21", "weekly-2015-12-28", "daily-2015-12-25"} <= set(site.snapshots())
+    await site.registry.propose(CreateSnapshot(site.bucket, "undo"))
+
+
+async def test_a_schedule_that_needs_all_slots_goes_on_while_the_time_is_unconfirmed(site, monkeypatch):
+    monkeypatch.setattr(limits, "snapshots_max", 12)
+    await site.registry.propose(SetSnapshotSchedule(site.bucket, daily=9))
+    await site.boot(off_ms=6 * DAY)
+    for _ in range(20):
+        await site.run(DAY)
+        await site.registry.propose(SweepSnapshots(site.bucket))
+    assert site.snapshots() == [f"daily-2015-11-{day:02}" for day in range(8, 17)]
 
 
 @pytest.mark.parametrize("daily", [3, 20])
