@@ -104,7 +104,7 @@ class World:
     def ask(self, *words: object, seconds: float = 120) -> bool:
         """Type a command for the cluster. False: it was refused, or an earlier release does not have it."""
         code, output = self.site.ask(self.first, *words, seconds=seconds)
-        is_broken = code == USAGE or "Traceback" in output
+        is_broken = code == USAGE or "Traceback" in output or "--yes confirms it" in output
         assert not is_broken or self.first.node.software != TODAY, f"{words} is not a refusal: {output}"
         return code == 0
 

@@ -26,7 +26,7 @@ def empty_the_target(world: World) -> None:
     world.judge.forget_replicas()
     if world.is_replica_comparable:
         inspect_replication_status(world)
-    world.ask("replicate", "resync", BUCKET)
+    world.require("replicate", "resync", BUCKET, "--yes")
 
 
 def _use_the_source(world: World) -> None:
