@@ -5,6 +5,7 @@ voter whose clock matches the counted time is believed, and if none matches, not
 voters arrive with their replies, and are carried forward by the leader's monotonic clock.
 """
 
+import math
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
@@ -68,6 +69,14 @@ class Clocks:
             return set()
         return {node for node in others if node in self._offsets_ms and _is_near(self._time(node), agreed)}
 
+    def beyond_count(self, others: Collection[Node]) -> list[Node]:
+        """The voters whose clocks are ahead of this node's counted time, which they may have counted themselves.
+
+        An idle cluster commits no time, so a node that has just started lacks the running time of the others.
+        """
+        counted = next(iter(self.expected()), math.inf)
+        return sorted((node for node in others if node in self._offsets_ms and self._time(node) > counted), key=_id)
+
     def is_doubted(self, others: Collection[Node]) -> bool:
         """True when enough voters were heard, and this node's clock is not believed."""
         return len(self._times(others)) >= _majority(others) and self.latest(others) is None
@@ -95,6 +104,10 @@ class Clocks:
     def _time(self, node: Node) -> float:
         offset = self._offsets_ms[node]
         return self._clock.now() if offset is None else offset + 1000 * self._clock.monotonic()
+
+
+def _id(node: Node) -> str:
+    return str(node.id)
 
 
 def _majority(others: Collection[Node]) -> int:

@@ -120,6 +120,7 @@ class Consensus:
         self._damaged = trio.Event()
         self._handed_over_at = self._compared_clocks_at = 0.0
         self._is_clock_doubted = False
+        self._next_turn_at: dict[str, float] = {}  # by the id of a voter
         self.raft.start(applied)
         self.spilling = Spilling(self.raft, store, clock, self.ticker.wake)
         self.compaction = Compaction(self.raft, log_keep_entries, self.snapshots.held_index, self.spilling.before_trim)
@@ -450,6 +451,17 @@ class Consensus:
             self._compared_clocks_at, self._is_clock_doubted = now, raft.clocks.is_doubted(raft.voters)
             if raft.hand_over(raft.clocks.better(raft.voters)):
                 log.error("this node hands over: its clock differs from those of the other voters", node=self.node)
+            elif self._is_clock_doubted:
+                self._let_another_count(now)
+
+    def _let_another_count(self, now: float) -> None:
+        """No clock matches the time that this leader has counted, but a voter that has run for longer may believe its
+        own. Each gets its turn only now and then, because it hands over again if it does not."""
+        for voter in self.raft.clocks.beyond_count(self.raft.voters):
+            if now >= self._next_turn_at.get(voter.id, now) and self.raft.hand_over({voter}):
+                self._next_turn_at[voter.id] = now + limits.clock_turn_seconds
+                log.warning("clock.handed_over", successor=voter.id)
+                return
 
     def _after_sync(self) -> None:
         self.applier.wake()

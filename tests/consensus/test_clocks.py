@@ -10,7 +10,7 @@ from mys3d.errors import Unavailable
 from mys3d.registry.commands import CancelOperation, Proposal, encode_proposal
 from tests.world import DATE, FakeClock
 
-YEAR_MS = 365 * 86_400_000
+HOUR_MS, YEAR_MS = 3_600_000, 365 * 86_400_000
 B, C = Node("b"), Node("c")
 
 
@@ -38,6 +38,37 @@ async def test_a_leader_whose_clock_jumps_commits_nothing_and_is_replaced(cluste
     assert second.view().get(b"bucket:wrong") is None
     clock.date = DATE
     await first.propose(builders.bucket("corrected"))
+
+
+async def two_that_disagree(cluster, builders, *, is_follower_right):
+    """The follower's clock is an hour past what the leader has counted, and the leader's is a year behind."""
+    leader, clock = await three_clocks(cluster, builders)
+    follower, third = (each for each in cluster.nodes.values() if each is not leader)
+    cluster.kill(third.node)
+    await cluster.until(lambda: len(leader.raft.successors()) == 1)
+    for each in (leader, follower):
+        each.raft.clocks.forget(Node(third.node))  # as after a restart
+    leader.raft.clocks.expected = lambda: (follower._clock.now() - HOUR_MS,)
+    follower.raft.clocks.expected = lambda: (follower._clock.now() - (0 if is_follower_right else 2 * YEAR_MS),)
+    clock.date -= YEAR_MS
+    return follower
+
+
+async def test_a_leader_that_has_not_counted_the_idle_time_hands_over_to_a_voter_that_has(
+    cluster, builders, autojump_clock
+):
+    follower = await two_that_disagree(cluster, builders, is_follower_right=True)
+    await cluster.until(lambda: follower.status().is_leader)
+    await follower.propose(builders.bucket("right"))
+
+
+async def test_voters_that_believe_no_clock_hand_over_only_now_and_then(cluster, builders, autojump_clock, monkeypatch):
+    monkeypatch.setattr(limits, "clock_turn_seconds", 8.0)
+    follower = await two_that_disagree(cluster, builders, is_follower_right=False)
+    term = follower.status().term
+    await trio.sleep(12)
+    assert follower.status().term == term + 4
+    assert (await cluster.leader()).status().refuses_clocks
 
 
 async def test_a_proposal_from_the_future_is_refused_after_the_clock_was_corrected(cluster, builders, autojump_clock):
