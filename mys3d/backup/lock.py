@@ -6,6 +6,7 @@ A lock is dead only if it is old both by the clocks of the two machines and by t
 removes files, it deletes the dead locks, so that an owner that is alive after all notices this and stops.
 """
 
+import errno
 import os
 import socket
 import time
@@ -68,7 +69,12 @@ class Lock:
         return {each.file: each.backup for each in self.other_locks("copying") if each.is_live}
 
     def _write(self, now: float) -> None:
-        self.place.put(self.name, msgspec.json.encode(_Sign(now, socket.gethostname(), self.backup)))
+        try:
+            self.place.put(self.name, msgspec.json.encode(_Sign(now, socket.gethostname(), self.backup)))
+        except OSError as error:
+            if error.errno != errno.ENOSPC or self._work != "removing":
+                raise
+            self.place.put(self.name, b"")  # it needs no room, and counts by the date of its file
         self._said_at = now
 
     def confirm(self) -> None:

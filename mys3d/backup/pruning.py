@@ -27,14 +27,20 @@ _USED_MIN: Final = 0.5  # of a pack: with less, what is needed of it is written 
 class Pruning:
     """One removal. No other run may be active in the destination. Every method raises Unavailable."""
 
-    def __init__(self, place: Place, catalog: Catalog, renew: Renew, *, only_damaged: bool = False) -> None:
-        """`renew` refreshes our lock. `only_damaged`: intact files stay, even if no backup needs them."""
+    def __init__(
+        self, place: Place, catalog: Catalog, renew: Renew, *, only_damaged: bool = False, repacks: bool = True
+    ) -> None:
+        """`renew` refreshes our lock. `only_damaged`: intact files stay, even if no backup needs them.
+
+        Without `repacks`, a pack stays if any of its blobs is needed, so that only indexes are written.
+        """
         self.held_for: Final[list[str]] = []  # backups of which it is not known what they need
         self.removed: Final[list[str]] = []  # files
         self._place: Final = place
         self._catalog: Final = catalog
         self._renew: Final = renew
         self._only_damaged: Final = only_damaged
+        self._repacks: Final = repacks
         self._packing: Final = Packing(place)
 
     def run(self, backups: Backups) -> int:
@@ -83,6 +89,8 @@ class Pruning:
         for pack in chain(catalog.trusted(), catalog.suspect()):
             used, is_damaged = _used(pack, needed), pack.file in catalog.damaged
             if pack.file in held or (not is_damaged and (self._only_damaged or _is_worth_keeping(pack, used))):
+                continue
+            if used and not self._repacks:
                 continue
             blobs = [each for each in catalog.read(pack) if each[0].digest in used] if used else []
             if len(blobs) < len(used):

@@ -6,6 +6,7 @@ neither do those of another series, or those that are dated before the one that 
 """
 
 import base64
+from bisect import insort
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -110,8 +111,10 @@ def remove_backups(place: Place, names: Sequence[str]) -> Removal:
             files.remove_pair(place, form.manifest_file(name))
         if others := lock.others():
             return Removal(list(names), 0, others[0])
-        pruning = Pruning(place, Catalog(place, lock.renew), lock.renew)
-        removed_bytes = pruning.run(_all_known(place, lock.renew))
+        staying, removed_bytes = _all_known(place, lock.renew), 0
+        for repacks in (False, True):  # a full destination has room for new packs only after others have gone
+            pruning = Pruning(place, Catalog(place, lock.renew), lock.renew, repacks=repacks)
+            removed_bytes += pruning.run(staying)
         return Removal(list(names), removed_bytes, held_for=tuple(pruning.held_for))
 
 
@@ -147,16 +150,18 @@ def _split(
     ran early because the clock jumped is not one of the `keep`.
     """
     good, old, later = list[Manifest](), list[Manifest](), list[str]()
+    good_dates: list[int] = []  # sorted
     dates = [Dates(each.taken_at, each.counted_at) for each in reversed(newest_first)]
     counts = reversed(on_schedule(dates, 1000 * newest_first[0].every_seconds))
     for manifest, is_on_schedule in zip(newest_first, counts, strict=True):
-        if sum(each.taken_at >= manifest.taken_at for each in good) >= keep:
+        if len(good) >= keep and good_dates[-keep] >= manifest.taken_at:
             old.append(manifest)
             continue
         if len(good) >= keep:
             later.append(manifest.name)
         if is_on_schedule and is_good(manifest):
             good.append(manifest)
+            insort(good_dates, manifest.taken_at)
     return good[:keep], old, tuple(later)
 
 

@@ -1,5 +1,6 @@
 """`--keep` never removes the last good backup."""
 
+import errno
 import time
 from unittest.mock import ANY
 
@@ -11,7 +12,7 @@ from mys3d.backup import format as form
 from mys3d.backup.lock import locked
 from mys3d.backup.manifests import backups_in, manifests_in
 from mys3d.backup.packs import packs_in
-from mys3d.backup.retention import Removal, foresee, keep_newest
+from mys3d.backup.retention import Removal, foresee, keep_newest, remove_backups
 from mys3d.model.digest import digest_of
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.transaction import Overlay
@@ -20,6 +21,22 @@ from tests.backup.conftest import Memory, Origin, as_release_0_2, damage, planne
 
 def pack_with(place: Memory, body: bytes) -> str:
     return next(pack.file for pack in packs_in(place) if digest_of(body) in dict(pack.blobs))
+
+
+async def test_a_prune_frees_a_destination_that_has_no_byte_left(
+    three: Memory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    *old, newest = manifests_in(three)
+    roomy, capacity = Memory(three.data), sum(map(len, three.data.values()))
+
+    def put(name: str, data: bytes) -> None:
+        if sum(map(len, three.data.values())) + len(data) > capacity:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        three.data[name] = data
+
+    monkeypatch.setattr(three, "put", put)
+    assert remove_backups(three, old).removed_bytes == remove_backups(roomy, old).removed_bytes > 0
+    assert (manifests_in(three), states(three)) == ([newest], ["complete"])
 
 
 async def test_blobs_stay_while_another_run_is_at_work(three: Memory, origin: Origin) -> None:

@@ -3,7 +3,9 @@
 Invariant: it removes only the backups that it has listed, and no file that another backup needs.
 """
 
+import errno
 import json
+from typing import Final
 
 import click
 
@@ -15,6 +17,11 @@ from mys3d.cli.calling import confirm
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_option
 from mys3d.messages.units import counted
+
+_MAKE_ROOM: Final = (
+    "make some room there; the next prune or run with --keep then frees the rest. `mys3d backup list FROM` shows "
+    "which backups are left"
+)
 
 
 @click.command()
@@ -49,6 +56,12 @@ def prune(source: str, series: str | None, which: str | None, dry_run: bool, yes
         if not staying <= set(manifests_in(place)):  # the question may have been open for long
             message = "a backup that was to stay has been removed meanwhile, so nothing was removed"
             raise Failure(message, "run the command again", Exit.REFUSED)
-        facts = said_removal(retention.remove_backups(place, names), "removed", place)
+        try:
+            removal = retention.remove_backups(place, names)
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+            raise Failure(f"{source} is too full to free all of that space", _MAKE_ROOM) from error
+        facts = said_removal(removal, "removed", place)
     if as_json:
         echo(json.dumps(facts))

@@ -1,5 +1,6 @@
 """`backup prune` removes what it has listed, and only when it is told to."""
 
+import errno
 import json
 from pathlib import Path
 from typing import Any
@@ -47,6 +48,18 @@ def test_nothing_is_removed_if_the_backup_that_was_to_stay_is_gone_after_the_que
     monkeypatch.setattr("mys3d.cli.backup.prune.confirm", lambda *_: remove_backups(Folder(source), ["1"]))
     assert mys3d("backup", "prune", source, "--backup", "2").exit_code == Exit.REFUSED
     assert manifests_in(Folder(source)) == ["2"]
+
+
+def test_a_destination_that_stays_too_full_is_named(
+    mys3d: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def put(*_: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    source = vault(tmp_path, {}, {})
+    monkeypatch.setattr(Folder, "put", put)
+    result = mys3d("backup", "prune", source, "--backup", "1", "--yes")
+    assert (result.exit_code, f"{source} is too full" in result.stderr) == (Exit.FAILED, True)
 
 
 def test_the_hint_names_the_run_that_frees_the_space(mys3d: Any, tmp_path: Path) -> None:
