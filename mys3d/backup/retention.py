@@ -24,7 +24,7 @@ from mys3d.backup.places import Place
 from mys3d.backup.pruning import Pruning, spare_bytes
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
-from mys3d.model.rotation import Dates, on_schedule
+from mys3d.model.rotation import Dates, has_served, on_schedule
 from mys3d.registry.transaction import Reader
 
 
@@ -147,15 +147,17 @@ def _split(
     """The first `keep` good backups, those that can be removed, and the names of those that stay for their dates.
 
     A backup is removed once `keep` good ones stay that are newer both by their order and by their dates. A backup that
-    ran early because the clock jumped is not one of the `keep`.
+    ran early because the clock jumped is not one of the `keep`. After a jump, each also stays for `keep` intervals.
     """
     good, old, later = list[Manifest](), list[Manifest](), list[str]()
     good_dates: list[int] = []  # sorted
     dates = [Dates(each.taken_at, each.counted_at) for each in reversed(newest_first)]
-    counts = reversed(on_schedule(dates, 1000 * newest_first[0].every_seconds))
-    for manifest, is_on_schedule in zip(newest_first, counts, strict=True):
+    period_ms = 1000 * newest_first[0].every_seconds
+    counts = reversed(on_schedule(dates, period_ms))
+    for position, (manifest, is_on_schedule) in enumerate(zip(newest_first, counts, strict=True)):
         if len(good) >= keep and good_dates[-keep] >= manifest.taken_at:
-            old.append(manifest)
+            if has_served(dates[-position - 1 :], keep, period_ms, dates[-1]):
+                old.append(manifest)
             continue
         if len(good) >= keep:
             later.append(manifest.name)

@@ -9,10 +9,16 @@ from dataclasses import dataclass
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
+from mys3d.backup.format import Manifest
+from mys3d.backup.retention import _split
 from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
 from mys3d.duties.clock import Timekeeping
+from mys3d.model.schedules import Attempt, Report, Result, Runs, Schedule, after_backup, due_task
+from mys3d.objects.proposals import commit_time
 from mys3d.registry import entries, invariants, snapshots
+from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import ConfirmTime, SetProtectedSchedule, SetSnapshotSchedule, SweepSnapshots
 from tests.jumping import DAY, HOUR, YEAR, Site, site  # noqa: F401 # a fixture
 from tests.operations.conftest import NOW
@@ -47,6 +53,7 @@ class Judge:
         self.taken: list[Run] = []
         self.steady_since = NOW  # the last boot, or change of the clock
         self.was_always_believed = True
+        self.is_strict = False  # True: early runs never replace each other, and never count
 
     def number(self, time: int) -> int:
         return (time - A_MONDAY) // self.period
@@ -70,7 +77,7 @@ class Judge:
         if run.date == run.true_time:
             passed = self.number(now + self.keep * self.early) - self.number(run.true_time)
             assert passed >= self.keep, f"{run} went after {passed} periods"
-        if run.date == run.true_time and run.is_regular:
+        if run.date == run.true_time and (run.is_regular or self.is_strict):
             assert self.count_due(run, now) >= self.keep, f"{run} went for runs that a jump brought forward"
         may_continue_shutdown = run.clock < run.true_time and abs(run.date - run.clock) <= UNNOTICED
         assert may_continue_shutdown or now >= run.true_time + self.lock, f"{run} went while it was locked"
@@ -84,8 +91,9 @@ class Judge:
         for each in self.taken[self.taken.index(run) + 1 :]:
             has_passed_wrong_date = each.true_time != each.date <= now
             if not has_passed_wrong_date and self.number(each.true_time + self.keep * self.early) > last:
-                count, last = count + 1, max(last + 1, self.number(each.true_time))
-            elif each.date <= now:
+                own = self.number(each.true_time) if each.date == each.true_time else 0  # else any that was missed
+                count, last = count + 1, max(last + 1, own)
+            elif each.date <= now and (has_passed_wrong_date or not self.is_strict):
                 count += 1
         return count
 
@@ -132,10 +140,41 @@ class Snapshots:
         return {each.id: each.created_at for each in snapshots.of_bucket(registry.view(), bucket)}
 
 
+class Backups:
+    """A schedule of backups with the real rules for what is due and what goes. Its backups are only manifests."""
+
+    def __init__(self, site: Site, dice: Random) -> None:
+        self.site, period = site, dice.choice(list(PERIODS.values()))
+        self.judge = Judge(period, dice.randint(1, 3), 0)
+        self.judge.is_strict = True
+        self.schedule = Schedule(FORMAT, "default", "/backups", period // 1000, A_MONDAY)
+        self.runs = Runs(FORMAT)
+        self.newest_first: list[Manifest] = []
+
+    async def begin(self) -> None:
+        """The first backup is due at once."""
+
+    async def work(self) -> dict[int, int]:
+        now = self.site.registry.time().date
+        if due_task(self.schedule, self.runs, now):
+            await commit_time(self.site.ports)
+            self.newest_first.insert(0, self.manifest())
+            _, old, _ = _split(self.newest_first, self.judge.keep, lambda _: True)
+            self.newest_first = [each for each in self.newest_first if each not in old]
+            self.runs = after_backup(self.schedule, self.runs, Attempt("n1", now, now, Report(Result.SUCCEEDED)))
+        return {each.index: each.taken_at for each in reversed(self.newest_first)}
+
+    def manifest(self) -> Manifest:
+        clock, index = entries.clock(self.site.registry.view()), self.site.registry.applied_index
+        empty = Manifest(FORMAT, str(index), self.site.clock.now(), b"", "", index, 1, 5, None, (), 0, 0, 0, False)
+        counted_at = clock.reading.counted if clock.offset_ms else 0
+        return replace(empty, counted_at=counted_at, every_seconds=self.schedule.every_seconds)
+
+
 class History:
     """What happens to one machine. Confirmations are right, since a wrong one is believed."""
 
-    def __init__(self, site: Site, kind: type[Snapshots], seed: int) -> None:
+    def __init__(self, site: Site, kind: type[Snapshots | Backups], seed: int) -> None:
         self.site, self.dice = site, Random(seed)
         self.series = kind(site, self.dice)
         self.judge, self.period = self.series.judge, self.series.judge.period
@@ -241,7 +280,7 @@ class History:
         return 1000 * self.dice.randint(1, int(periods * self.period) // 1000)
 
 
-@pytest.mark.parametrize("kind", [Snapshots])
+@pytest.mark.parametrize("kind", [Snapshots, Backups])
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_rotation_keeps_its_promises(site, kind, seed):
     await History(site, kind, seed).play()
