@@ -45,6 +45,7 @@ from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import SPENT, AppliedEntry, Clock, Entropy, RaftStatus, SnapshotOffer, Wire
 from mys3d.ports.requesters import requester_of
 from mys3d.ports.secret_fences import fence_for_log, propose_fenced
+from mys3d.registry import members
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, CompareRows, CondemnRows
 from mys3d.registry.keyring import SecretFence
@@ -457,6 +458,8 @@ class Consensus:
     def _let_another_count(self, now: float) -> None:
         """No clock matches the time that this leader has counted, but a voter that has run for longer may believe its
         own. Each gets its turn only now and then, because it hands over again if it does not."""
+        if not members.others_have(self._store.reader(), members.COUNTED_TIME, self.node):
+            return  # a leader of an earlier release would believe the earlier clock
         for voter in self.raft.clocks.beyond_count(self.raft.voters):
             if now >= self._next_turn_at.get(voter.id, now) and self.raft.hand_over({voter}):
                 self._next_turn_at[voter.id] = now + limits.clock_turn_seconds

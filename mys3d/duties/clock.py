@@ -15,12 +15,23 @@ from mys3d.duties.duty import Duty
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.access import Credential
 from mys3d.model.cluster_time import is_gap
+from mys3d.model.names import Instant
 from mys3d.objects.proposals import commit_time
 from mys3d.ports import Ports
 from mys3d.registry import entries, members, queries
 from mys3d.registry.commands import ChangeKey, ConfirmTime
 
 log = structlog.get_logger("mys3d.duties")
+
+
+def schedule_time(ports: Ports) -> Instant:
+    """The time by which schedules are due.
+
+    Members before level 5 go by their clocks. If this one did not, each would find the other's last run due again.
+    """
+    reading = ports.registry.time()
+    is_counted = members.others_have(ports.registry.view(), members.COUNTED_TIME, ports.node)
+    return reading.date if is_counted else reading.wall
 
 
 def _is_counted(ports: Ports) -> bool:

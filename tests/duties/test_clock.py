@@ -2,13 +2,16 @@
 
 import pytest
 import trio
+from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.duties.clock import Timekeeping
+from mys3d.duties.clock import Timekeeping, schedule_time
 from mys3d.duties.duty import run_duties
+from mys3d.model.cluster_time import Reading
 from mys3d.model.names import Instant
-from mys3d.registry import entries, queries
+from mys3d.registry import entries, members, queries
 from mys3d.registry.commands import ChangeKey, CreateKey
+from mys3d.registry.levels import LEVEL
 from tests.jumping import DAY, HOUR, YEAR, site  # noqa: F401 # a fixture
 from tests.operations.conftest import with_session
 
@@ -56,3 +59,16 @@ async def test_the_way_back_revives_no_key_or_session_that_expired_while_the_tim
     brief, bob = (queries.credential(site.registry.view(), name) for name in ("BRIEF", "BOB"))
     assert brief.expires_at <= site.clock.now() < bob.expires_at
     assert b"ExpiredToken" in (await session("GET", "/")).body
+
+
+@pytest.mark.parametrize(("level", "behind_ms"), [(LEVEL, 0), (4, YEAR)])
+async def test_schedules_run_by_the_clock_while_another_member_does(make_grid, monkeypatch, level, behind_ms):
+    grid = await make_grid(2)
+    ports = grid[0].ports
+    everyone = [
+        replace(each, level=4 if each.id == ports.node else level) for each in members.members(ports.registry.view())
+    ]
+    monkeypatch.setattr(members, "members", lambda _: everyone)
+    reading = Reading(ports.clock.now() - YEAR, ports.clock.now())
+    ports.registry.time = lambda: reading
+    assert schedule_time(ports) == reading.counted - behind_ms

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from mys3d.admin.calls import ActiveRun, BackupState, EndedRun, ScheduleCondition
+from mys3d.duties.clock import schedule_time
 from mys3d.duties.monitoring.node_warnings import time_of
 from mys3d.messages import Remedy
 from mys3d.messages.adapter import recognize
@@ -95,7 +96,7 @@ RESTORED: Final = Template(
 
 def backup_states(ports: Ports) -> tuple[BackupState, ...]:
     """The schedules by name, then the last backup that was made by hand."""
-    view, now = ports.registry.view(), ports.registry.time().date
+    view, now = ports.registry.view(), schedule_time(ports)
     states = [state_of(view, each, now) for each in schedules.schedules(view)]
     manual = schedules.runs(view, MANUAL)
     if manual.last is not None:

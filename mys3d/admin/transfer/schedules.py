@@ -14,6 +14,7 @@ from mys3d.admin.transfer.targets import mistake_in_authority
 from mys3d.auth.schedules import seal
 from mys3d.auth.vault import Vault
 from mys3d.config.local_time import zone_mistake
+from mys3d.duties.clock import schedule_time
 from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
@@ -41,7 +42,7 @@ async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSched
         request.name,
         request.destination.rstrip("/") or "/",
         request.every_seconds,
-        first_time(ports.registry.time().date, request.every_seconds, request.at, zone),
+        first_time(schedule_time(ports), request.every_seconds, request.at, zone),
         at=request.at,
         keep=request.keep,
         is_metadata=request.metadata,
@@ -130,7 +131,7 @@ async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule
     if not _has_lost_node(ports, schedule):
         await ports.registry.propose(PauseSchedule(request.name, is_paused=False))
         return _changed(ports, request.name)
-    first_at = first_time(ports.registry.time().date, schedule.every_seconds, schedule.at, schedule.time_zone)
+    first_at = first_time(schedule_time(ports), schedule.every_seconds, schedule.at, schedule.time_zone)
     moved = replace(schedule, first_at=first_at, is_paused=False, is_restored=False)
     return await _test_and_put(ports, vault, moved, "", request.allow_root_disk or schedule.mount == "/")
 
@@ -147,7 +148,7 @@ async def record(ports: Ports, request: calls.RecordManualBackup) -> BackupRecor
     """Raises Unavailable, OutcomeUnknown."""
     if members.below(ports.registry.view(), members.SCHEDULES):
         return BackupRecorded(is_recorded=False)
-    result, now = Result.INCOMPLETE if request.is_incomplete else Result.SUCCEEDED, ports.registry.time().date
+    result, now = Result.INCOMPLETE if request.is_incomplete else Result.SUCCEEDED, schedule_time(ports)
     detail = str(Message("backups.incomplete")) if request.is_incomplete else ""
     report = Report(result, detail, request.backup, request.objects_count, request.blobs_bytes, request.new_bytes)
     attempt = Attempt(own_name(ports), max(0, now - 1000 * request.seconds), now, report)
@@ -168,4 +169,4 @@ def _has_lost_node(ports: Ports, schedule: Schedule) -> bool:
 
 
 def _changed(ports: Ports, name: str) -> ScheduleChanged:
-    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), ports.registry.time().date))
+    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), schedule_time(ports)))

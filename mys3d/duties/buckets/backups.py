@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.auth.schedules import secret_of
 from mys3d.auth.vault import Vault
+from mys3d.duties.clock import schedule_time
 from mys3d.duties.duty import NEVER, Duty, own_name
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.messages import Message
@@ -76,7 +77,7 @@ class ScheduledBackups:
                 return
 
     def _now(self) -> int:
-        return self._ports.registry.time().date
+        return schedule_time(self._ports)
 
     def _unchanged_seconds(self, name: str, state: object) -> float:
         """For how long this node has seen a schedule in this state."""

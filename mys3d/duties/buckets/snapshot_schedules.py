@@ -11,6 +11,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.config.local_time import offset_ms
+from mys3d.duties.clock import schedule_time
 from mys3d.duties.duty import NEVER, Duty, on_commands
 from mys3d.model.cluster_time import time_for
 from mys3d.model.names import BucketId, Instant
@@ -89,7 +90,7 @@ class SnapshotSchedules:
         return min(limits.snapshot_schedule_tick_seconds, (_QUARTER_MS - self._now() % _QUARTER_MS) / 1000)
 
     def _now(self) -> Instant:
-        return self._ports.registry.time().date
+        return schedule_time(self._ports)
 
     def _note_change(self) -> None:
         self._is_changed = True
