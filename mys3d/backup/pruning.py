@@ -50,6 +50,8 @@ class Pruning:
         self.held_for.extend(backups.unreadable)
         self.held_for.extend(each.name for each in backups.readable if not unreadable.isdisjoint(each.rows))
         held = self._held_files()
+        if not self._repacks:
+            self._remove_rows_and_marks(backups, held, set())  # this makes room for the indexes
         spare = self._spare_packs(needed, held)
         self._packing.write_pack()
         self._packing.write_index()

@@ -6,9 +6,10 @@ neither do those of another series, or those that are dated before the one that 
 """
 
 import base64
+import errno
 from bisect import insort
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from mys3d.backup import files, series
@@ -111,11 +112,20 @@ def remove_backups(place: Place, names: Sequence[str]) -> Removal:
             files.remove_pair(place, form.manifest_file(name))
         if others := lock.others():
             return Removal(list(names), 0, others[0])
-        staying, removed_bytes = _all_known(place, lock.renew), 0
-        for repacks in (False, True):  # a full destination has room for new packs only after others have gone
+        staying = _all_known(place, lock.renew)
+
+        def prune(*, repacks: bool) -> Removal:
             pruning = Pruning(place, Catalog(place, lock.renew), lock.renew, repacks=repacks)
-            removed_bytes += pruning.run(staying)
-        return Removal(list(names), removed_bytes, held_for=tuple(pruning.held_for))
+            return Removal(list(names), pruning.run(staying), held_for=tuple(pruning.held_for))
+
+        first = prune(repacks=False)  # a full destination has room for new packs only after others have gone
+        try:
+            second = prune(repacks=True)
+        except OSError as error:
+            if error.errno == errno.ENOSPC:
+                prune(repacks=False)  # the new packs have filled it again
+            raise
+        return replace(second, removed_bytes=first.removed_bytes + second.removed_bytes)
 
 
 def foresee(place: Place, rows: Reader, planned: Manifest, keep: int) -> Removal:

@@ -1,5 +1,6 @@
 """No removal runs while a backup is made, and no backup begins during a removal."""
 
+import errno
 import os
 from pathlib import Path
 
@@ -109,3 +110,22 @@ def test_a_run_whose_lock_a_removal_takes_for_dead_finds_that_out(
         now[0] += 2 * limits.backup_lock_renewal_seconds - limits.backup_lock_seconds
         with pytest.raises(Unavailable, match="lock of this run is gone"):
             lock.renew()
+
+
+def test_an_empty_lock_is_not_used_where_earlier_releases_would_take_it_for_dead(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    place, put, later = Folder(tmp_path), Folder.put, locks.time.time() + limits.backup_lock_seconds
+
+    def put_without_room(self: Folder, name: str, data: bytes) -> None:
+        if data:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        put(self, name, data)
+
+    monkeypatch.setattr(Folder, "put", put_without_room)
+    with locked(place, "removing") as lock:
+        assert place.get(lock.name) == b""
+    monkeypatch.setattr(locks.time, "time", lambda: later)
+    with pytest.raises(OSError, match="No space"), locked(place, "removing"):
+        pass
+    assert place.names("") == []

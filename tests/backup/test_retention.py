@@ -35,6 +35,7 @@ async def test_a_prune_frees_a_destination_that_has_no_byte_left(
         three.data[name] = data
 
     monkeypatch.setattr(three, "put", put)
+    monkeypatch.setattr(time, "time", lambda: 0.0)  # the date of all files in memory
     assert remove_backups(three, old).removed_bytes == remove_backups(roomy, old).removed_bytes > 0
     assert (manifests_in(three), states(three)) == ([newest], ["complete"])
 
