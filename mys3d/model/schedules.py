@@ -200,20 +200,26 @@ def _in_step(schedule: Schedule, after: int) -> int:
 
 
 def next_backup_at(schedule: Schedule, runs: Runs, now: int) -> int:
-    """A retry that a wrong clock has put far ahead is dropped: the backup that was due by the right one is next."""
-    retry_at = runs.retry_at if runs.retry_at <= now + 1000 * (schedule.every_seconds + _DAY_SECONDS) else 0
+    """A retry that a wrong clock has put ahead is dropped: the backup that was due by the right one is next."""
+    is_far = runs.retry_at > now + 1000 * (schedule.every_seconds + _DAY_SECONDS)
+    retry_at = 0 if is_far or _has_ended_later(runs, now) else runs.retry_at
     return max(_corrected(schedule, runs, runs.due_at, now), retry_at)
+
+
+def _has_ended_later(runs: Runs, now: int) -> bool:
+    """True if the last run is dated in the future, so the clock has gone back since."""
+    return runs.last is not None and runs.last.ended_at > now + limits.clock_gap_ms_max
 
 
 def _corrected(schedule: Schedule, runs: Runs, planned: int, now: int) -> int:
     """A time that is too far ahead came from a wrong clock. It must not stop the backups, nor make one due after each
     run, so the next one follows the last one by the schedule's interval."""
     furthest_ms = 1000 * (schedule.every_seconds + _DAY_SECONDS)
-    if runs.last is not None and now + limits.clock_gap_ms_max < runs.last.ended_at < planned:
+    if runs.last is not None and _has_ended_later(runs, now) and runs.last.ended_at < planned:
         return now  # the clock that planned it was ahead, if only by hours
     if planned <= now + furthest_ms:
         return planned
-    if runs.last is None or runs.last.ended_at > now + limits.clock_gap_ms_max:
+    if runs.last is None or _has_ended_later(runs, now):
         return now
     ended_at = runs.last.ended_at
     local_time = next_local_time(schedule, ended_at)

@@ -177,3 +177,8 @@ def test_a_run_by_a_clock_that_was_hours_ahead_does_not_delay_the_next_backup() 
     assert due_task(hourly, runs, now) is Task.BACKUP
     runs = schedules.after_backup(hourly, runs, ended(Result.SUCCEEDED, now))
     assert schedules.next_backup_at(hourly, runs, now + MINUTE) == now + HOUR
+
+
+def test_a_failure_by_a_clock_that_was_hours_ahead_is_retried_at_once() -> None:
+    runs = schedules.after_backup(DAILY, FIRST, ended(Result.FAILED, DAILY.first_at + 19 * HOUR))
+    assert due_task(DAILY, runs, DAILY.first_at + HOUR) is Task.BACKUP
