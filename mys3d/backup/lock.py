@@ -75,7 +75,8 @@ class Lock:
             if error.errno != errno.ENOSPC or self._work != "removing":
                 raise
             self.place.put(self.name, b"")  # it needs no room, and counts by the date of its file
-            if abs(self.place.files(LOCKS)[self.name].modified_at - now) > limits.backup_lock_seconds / 2:
+            written = self.place.files(LOCKS).get(self.name)
+            if written is None or abs(written.modified_at - now) > limits.backup_lock_seconds / 2:
                 self.place.remove(self.name)  # earlier releases compare that date with their clocks, and ignore it
                 raise
         self._said_at = now

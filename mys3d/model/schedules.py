@@ -215,7 +215,7 @@ def _corrected(schedule: Schedule, runs: Runs, planned: int, now: int) -> int:
     """A time that is too far ahead came from a wrong clock. It must not stop the backups, nor make one due after each
     run, so the next one follows the last one by the schedule's interval."""
     furthest_ms = 1000 * (schedule.every_seconds + _DAY_SECONDS)
-    if runs.last is not None and _has_ended_later(runs, now) and runs.last.ended_at < planned:
+    if _has_ended_later(runs, now) and planned > now + 1000 * schedule.every_seconds:
         return now  # the clock that planned it was ahead, if only by hours
     if planned <= now + furthest_ms:
         return planned

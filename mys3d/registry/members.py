@@ -130,11 +130,6 @@ def lowest_level(reader: Reader) -> int:
     return min((member.level for member in members(reader)), default=0)
 
 
-def others_have(reader: Reader, level: int, node: NodeId) -> bool:
-    """True when all members except `node` have this level. A node that was just upgraded knows its own."""
-    return all(each.level >= level for each in members(reader) if each.id != node)
-
-
 def below(reader: Reader, level: int) -> tuple[str, ...]:
     """The names of the members whose software does not know a level."""
     return tuple(sorted(member.name for member in members(reader) if member.level < level))

@@ -1,5 +1,7 @@
 """One wrong clock puts no wrong time into the log, even that of the leader."""
 
+from types import SimpleNamespace
+
 import pytest
 import trio
 from pysyncobj.node import Node
@@ -63,8 +65,8 @@ async def test_a_leader_that_has_not_counted_the_idle_time_hands_over_to_a_voter
 
 
 async def test_a_voter_of_an_earlier_release_gets_no_such_turn(cluster, builders, autojump_clock, monkeypatch):
-    monkeypatch.setattr("mys3d.registry.members.others_have", lambda *_: False)
     follower = await two_that_disagree(cluster, builders, is_follower_right=True)
+    monkeypatch.setattr("mys3d.registry.members.members", lambda _: [SimpleNamespace(id=follower.node, level=4)])
     term = follower.status().term
     await trio.sleep(3)
     assert follower.status().term == term

@@ -171,9 +171,12 @@ def test_a_run_that_failed_by_a_clock_that_was_ahead_brings_no_backup_forward() 
     assert schedules.next_backup_at(DAILY, runs, DAILY.first_at + HOUR) == DAILY.first_at + DAY
 
 
-def test_a_run_by_a_clock_that_was_hours_ahead_does_not_delay_the_next_backup() -> None:
+@pytest.mark.parametrize("then_fails", [False, True])
+def test_a_run_by_a_clock_that_was_hours_ahead_does_not_delay_the_next_backup(then_fails: bool) -> None:
     hourly, now = replace(DAILY, every_seconds=3600), DAILY.first_at + HOUR
     runs = schedules.after_backup(hourly, FIRST, ended(Result.SUCCEEDED, now + 8 * HOUR))
+    if then_fails:
+        runs = schedules.after_backup(hourly, runs, ended(Result.FAILED, now + 9 * HOUR + MINUTE))
     assert due_task(hourly, runs, now) is Task.BACKUP
     runs = schedules.after_backup(hourly, runs, ended(Result.SUCCEEDED, now))
     assert schedules.next_backup_at(hourly, runs, now + MINUTE) == now + HOUR
