@@ -26,7 +26,7 @@ def empty_the_target(world: World) -> None:
     world.judge.forget_replicas()
     if world.is_replica_comparable:
         inspect_replication_status(world)
-    world.require("replicate", "resync", BUCKET, "--yes")
+    world.expect(world.ask("replicate", "resync", BUCKET, "--yes") or world.may_lack_setup, "a resync")
 
 
 def _use_the_source(world: World) -> None:
