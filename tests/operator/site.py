@@ -25,7 +25,6 @@ FIRST_PORT: Final = 9000
 READY_SECONDS: Final = 120.0
 DOUBTFUL_SECONDS: Final = 25.0  # the wait for nodes that have a reason not to serve
 USAGE: Final = 2
-NOT_FOUND: Final = 6
 REFUSED: Final = 7  # the exit code after which nothing has happened
 NO_ANSWER: Final = 124  # as the exit code of timeout(1)
 

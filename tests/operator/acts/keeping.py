@@ -11,7 +11,7 @@ from tests.operator.inspection import (
 )
 from tests.operator.judge import DAY, PERIODS, Series, Snapshot
 from tests.operator.outside import BACKUPS
-from tests.operator.site import NOT_FOUND, REFUSED
+from tests.operator.site import REFUSED
 from tests.operator.world import BUCKET, Shelf, World
 
 RULE = (
@@ -79,7 +79,7 @@ def schedule_backups(world: World) -> None:
 def run_the_backup_schedule(world: World) -> None:
     destination, holdings = world.schedule[0], world.judge.holdings.copy()
     code, _ = world.site.ask(world.first, "backup", "schedule", "run", "--wait")
-    world.expect(code == 0 or (code == NOT_FOUND and world.may_lack_setup), "a requested run of the backup schedule")
+    world.expect(code == 0 or (code == REFUSED and world.may_lack_setup), "a requested run of the backup schedule")
     series_of(world, destination, world.cluster).runs_count += code != REFUSED
     inspect_backups(world, destination, world.cluster, None if code else holdings)
 
