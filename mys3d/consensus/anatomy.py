@@ -23,6 +23,8 @@ FOLLOWER: Final = 0
 CANDIDATE: Final = 1
 LEADER: Final = 2
 
+by_id: Final = attrgetter("id")  # sorts a set of nodes, whose own order differs from run to run
+
 append_entries_seconds: Final = 0.19  # heartbeat: one in each quiet beat; a commit or a new entry is sent at once
 election_seconds_min: Final = 1.0
 election_seconds_max: Final = 2.0

@@ -13,7 +13,7 @@ from typing import Final
 from pysyncobj.node import Node
 
 from mys3d.consensus import messages
-from mys3d.consensus.anatomy import LEADER, Anatomy, append_entries_seconds, batch_bytes
+from mys3d.consensus.anatomy import LEADER, Anatomy, append_entries_seconds, batch_bytes, by_id
 from mys3d.consensus.clocks import Clocks
 from mys3d.consensus.membership import is_sound
 from mys3d.consensus.messages import AppendEntries, AppendReply, Entry, HigherTerm
@@ -209,7 +209,7 @@ class Replication(Anatomy):
             self._asks_no_reply = self.spares_replies and not self._asks_no_reply
         self.is_send_due = False
         frames: _Frames = {}
-        for node in sorted(self.voters | self.learners, key=_id):
+        for node in sorted(self.voters | self.learners, key=by_id):
             if node in self.connected:
                 self._send_to(node, is_heartbeat, frames)
 
@@ -251,7 +251,7 @@ class Replication(Anatomy):
         """Send heartbeats to all known followers. Changes no state, because it is called during a sync."""
         if self.state != LEADER:
             return
-        for node in sorted(self.voters | self.learners, key=_id):
+        for node in sorted(self.voters | self.learners, key=by_id):
             match = self.match_index.get(node, 0)
             if node in self.connected and match > 0 and match >= self.spill.first_index:
                 beat = AppendEntries(self.term, self.commit_index, match, self.spill.term_at(match), ())
@@ -299,10 +299,6 @@ class Replication(Anatomy):
 
     def membership_cut(self, index: int) -> None:
         raise NotImplementedError
-
-
-def _id(node: Node) -> str:
-    return str(node.id)
 
 
 def _is_run(message: AppendEntries) -> bool:

@@ -14,6 +14,7 @@ from pysyncobj.node import Node
 
 from mys3d import limits
 from mys3d.consensus import membership
+from mys3d.consensus.anatomy import by_id
 from mys3d.model.cluster_time import is_gap
 from mys3d.ports import Clock
 
@@ -75,7 +76,7 @@ class Clocks:
         An idle cluster commits no time, so a node that has just started lacks the running time of the others.
         """
         counted = next(iter(self.expected()), math.inf)
-        return sorted((node for node in others if node in self._offsets_ms and self._time(node) > counted), key=_id)
+        return sorted((node for node in others if node in self._offsets_ms and self._time(node) > counted), key=by_id)
 
     def is_doubted(self, others: Collection[Node]) -> bool:
         """True when enough voters were heard, and this node's clock is not believed."""
@@ -104,10 +105,6 @@ class Clocks:
     def _time(self, node: Node) -> float:
         offset = self._offsets_ms[node]
         return self._clock.now() if offset is None else offset + 1000 * self._clock.monotonic()
-
-
-def _id(node: Node) -> str:
-    return str(node.id)
 
 
 def _majority(others: Collection[Node]) -> int:

@@ -11,7 +11,7 @@ from typing import Final
 
 from pysyncobj.node import Node
 
-from mys3d.consensus.anatomy import CANDIDATE, FOLLOWER, LEADER, election_seconds_min, fallback_seconds
+from mys3d.consensus.anatomy import CANDIDATE, FOLLOWER, LEADER, by_id, election_seconds_min, fallback_seconds
 from mys3d.consensus.append import Replication
 from mys3d.consensus.messages import AppendEntries, HigherTerm, PreVote, PreVoteGranted, RequestVote, TimeoutNow, Vote
 from mys3d.model.names import NodeId
@@ -57,7 +57,7 @@ class Election(Replication):
         self._pre_votes = set()
         self._pre_vote_id += 1
         last = self.log[-1]
-        for node in sorted(self.voters, key=_id):
+        for node in sorted(self.voters, key=by_id):
             addressee = self.addressee(NodeId(node.id))
             self.transport.send(node, PreVote(self._pre_vote_id, self.term + 1, last[1], last[2], *addressee))
 
@@ -178,7 +178,7 @@ class Election(Replication):
         ready = [node for node in wanted if self.match_index[node] == self.log.last_index]
         if not ready:
             return False
-        successor = min(ready, key=_id)
+        successor = min(ready, key=by_id)
         self._pause(pause_seconds + self.disk_speeds.candidacy_seconds(successor))
         self.transport.send(successor, TimeoutNow(self.term))
         return True
@@ -242,7 +242,3 @@ class Election(Replication):
     def _is_fresh(self, last_index: int, last_term: int) -> bool:
         last = self.log[-1]
         return (last_term, last_index) >= (last[2], last[1])
-
-
-def _id(node: Node) -> str:
-    return str(node.id)
