@@ -459,7 +459,7 @@ class Consensus:
         """No clock matches the time that this leader has counted, but a voter that has run for longer may believe its
         own. Each gets its turn only now and then, because it hands over again if it does not."""
         # A leader of an earlier release would believe the earlier of two wrong clocks.
-        earlier = {each.id for each in members.members(self._store.reader()) if each.level < members.COUNTED_TIME}
+        earlier = members.ids_below(self._store.reader(), members.COUNTED_TIME)
         for voter in self.raft.clocks.beyond_count([each for each in self.raft.voters if each.id not in earlier]):
             if now >= self._next_turn_at.get(voter.id, now) and self.raft.hand_over({voter}):
                 self._next_turn_at[voter.id] = now + limits.clock_turn_seconds

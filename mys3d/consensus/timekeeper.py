@@ -54,9 +54,8 @@ class Timekeeper:
         """
         reading = self.read()
         if not self._is_known_to_all:
-            everyone = members.members(rows)
-            earlier = {each.id for each in everyone if each.level < members.COUNTED_TIME}
-            if not everyone or earlier - {self._node}:
+            earlier = members.ids_below(rows, members.COUNTED_TIME)
+            if earlier - {self._node} or not members.members(rows):
                 return reading.wall, None
             self._is_known_to_all = not earlier
         return reading.wall, Offset(reading.offset_ms, self._confirmations_count, self._early_since(reading))

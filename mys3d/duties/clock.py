@@ -30,8 +30,8 @@ def schedule_time(ports: Ports) -> Instant:
     Members before level 5 go by their clocks. If this one did not, each would find the other's last run due again.
     """
     reading = ports.registry.time()
-    others = (each for each in members.members(ports.registry.view()) if each.id != ports.node)
-    return reading.date if all(each.level >= members.COUNTED_TIME for each in others) else reading.wall
+    earlier = members.ids_below(ports.registry.view(), members.COUNTED_TIME)
+    return reading.wall if earlier - {ports.node} else reading.date
 
 
 def _is_counted(ports: Ports) -> bool:

@@ -135,6 +135,11 @@ def below(reader: Reader, level: int) -> tuple[str, ...]:
     return tuple(sorted(member.name for member in members(reader) if member.level < level))
 
 
+def ids_below(reader: Reader, level: int) -> set[NodeId]:
+    """As `below`, but their ids."""
+    return {member.id for member in members(reader) if member.level < level}
+
+
 def obstacle_to_witness(reader: Reader, replaces: NodeId | None = None) -> str:
     """Why a witness cannot join now, and what to do. Empty: it can. `replaces`: the member that it would succeed."""
     old = below(reader, WITNESSES)
