@@ -70,7 +70,7 @@ class Clocks:
             return set()
         return {node for node in others if node in self._offsets_ms and _is_near(self._time(node), agreed)}
 
-    def beyond_count(self, others: Collection[Node]) -> list[Node]:
+    def ahead(self, others: Collection[Node]) -> list[Node]:
         """The voters whose clocks are ahead of this node's counted time, which they may have counted themselves.
 
         An idle cluster commits no time, so a node that has just started lacks the running time of the others.

@@ -121,7 +121,7 @@ class Consensus:
         self._damaged = trio.Event()
         self._handed_over_at = self._compared_clocks_at = 0.0
         self._is_clock_doubted = False
-        self._next_turn_at: dict[str, float] = {}  # by the id of a voter
+        self._next_hand_over_at: dict[str, float] = {}  # by the id of a voter
         self.raft.start(applied)
         self.spilling = Spilling(self.raft, store, clock, self.ticker.wake)
         self.compaction = Compaction(self.raft, log_keep_entries, self.snapshots.held_index, self.spilling.before_trim)
@@ -453,16 +453,16 @@ class Consensus:
             if raft.hand_over(raft.clocks.better(raft.voters)):
                 log.error("this node hands over: its clock differs from those of the other voters", node=self.node)
             elif self._is_clock_doubted:
-                self._let_another_count(now)
+                self._hand_over_to_later_clock(now)
 
-    def _let_another_count(self, now: float) -> None:
+    def _hand_over_to_later_clock(self, now: float) -> None:
         """No clock matches the time that this leader has counted, but a voter that has run for longer may believe its
-        own. Each gets its turn only now and then, because it hands over again if it does not."""
+        own. Hand-overs to one voter are rate-limited, because it hands back if it does not."""
         # A leader of an earlier release would believe the earlier of two wrong clocks.
         earlier = members.ids_below(self._store.reader(), members.COUNTED_TIME)
-        for voter in self.raft.clocks.beyond_count([each for each in self.raft.voters if each.id not in earlier]):
-            if now >= self._next_turn_at.get(voter.id, now) and self.raft.hand_over({voter}):
-                self._next_turn_at[voter.id] = now + limits.clock_turn_seconds
+        for voter in self.raft.clocks.ahead([each for each in self.raft.voters if each.id not in earlier]):
+            if now >= self._next_hand_over_at.get(voter.id, now) and self.raft.hand_over({voter}):
+                self._next_hand_over_at[voter.id] = now + limits.clock_hand_over_seconds
                 log.warning("clock.handed_over", successor=voter.id)
                 return
 

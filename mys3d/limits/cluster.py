@@ -100,7 +100,7 @@ clock_skew_max_ms: Final = 2_000  # The leader refuses proposals whose time diff
 # A longer jump of the clock, or time switched off, does not count until it is confirmed. S3 allows clients as much.
 clock_gap_ms_max: Final = 15 * 60 * 1000
 clock_look_seconds: Final = 5.0  # How often a node compares its clock with the counted time.
-clock_turn_seconds: Final = 60.0  # While no clock is believed, a leader hands over to the same voter only this often.
+clock_hand_over_seconds: Final = 60.0  # While no clock is believed, a leader hands over to each voter only this often.
 clock_ask_seconds: Final = 5.0  # The timeout for asking systemd whether the clock is synchronised.
 clock_uncommitted_ms_max: Final = 60_000  # A node that stops after a longer time without entries commits the time.
 clock_stop_seconds: Final = 1.0  # How long it waits for that.

@@ -64,7 +64,7 @@ async def test_a_leader_that_has_not_counted_the_idle_time_hands_over_to_a_voter
     await follower.propose(builders.bucket("right"))
 
 
-async def test_a_voter_of_an_earlier_release_gets_no_such_turn(cluster, builders, autojump_clock, monkeypatch):
+async def test_it_does_not_hand_over_to_an_earlier_release(cluster, builders, autojump_clock, monkeypatch):
     follower = await two_that_disagree(cluster, builders, is_follower_right=True)
     monkeypatch.setattr("mys3d.registry.members.members", lambda _: [SimpleNamespace(id=follower.node, level=4)])
     term = follower.status().term
@@ -73,7 +73,7 @@ async def test_a_voter_of_an_earlier_release_gets_no_such_turn(cluster, builders
 
 
 async def test_voters_that_believe_no_clock_hand_over_only_now_and_then(cluster, builders, autojump_clock, monkeypatch):
-    monkeypatch.setattr(limits, "clock_turn_seconds", 8.0)
+    monkeypatch.setattr(limits, "clock_hand_over_seconds", 8.0)
     follower = await two_that_disagree(cluster, builders, is_follower_right=False)
     term = follower.status().term
     await trio.sleep(12)
