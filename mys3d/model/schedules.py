@@ -219,7 +219,7 @@ def _corrected(schedule: Schedule, runs: Runs, planned: int, now: int) -> int:
         return now  # the clock that planned it was ahead, if only by hours
     if planned <= now + furthest_ms:
         return planned
-    if runs.last is None or _has_ended_later(runs, now):
+    if runs.last is None:
         return now
     ended_at = runs.last.ended_at
     local_time = next_local_time(schedule, ended_at)
