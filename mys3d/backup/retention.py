@@ -7,7 +7,6 @@ neither do those of another series, or those that are dated before the one that 
 
 import base64
 import errno
-from bisect import insort
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -25,7 +24,7 @@ from mys3d.backup.places import Place
 from mys3d.backup.pruning import Pruning, spare_bytes
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
-from mys3d.model.rotation import Dates, has_served, on_schedule
+from mys3d.model.rotation import Dates, Successors, old_enough, on_schedule
 from mys3d.registry.transaction import Reader
 
 
@@ -160,20 +159,21 @@ def _split(
     ran early because the clock jumped is not one of the `keep`. After a jump, each also stays for `keep` intervals.
     """
     good, old, later = list[Manifest](), list[Manifest](), list[str]()
-    good_dates: list[int] = []  # sorted
+    successors = Successors(keep)
     dates = [Dates(each.taken_at, each.counted_at) for each in reversed(newest_first)]
     period_ms = 1000 * newest_first[0].every_seconds
     counts = reversed(on_schedule(dates, period_ms))
-    for position, (manifest, is_on_schedule) in enumerate(zip(newest_first, counts, strict=True)):
-        if len(good) >= keep and good_dates[-keep] >= manifest.taken_at:
-            if has_served(dates[-position - 1 :], keep, period_ms, dates[-1]):
+    ages = reversed(old_enough(dates, keep, period_ms, dates[-1]))
+    for manifest, is_on_schedule, is_old_enough in zip(newest_first, counts, ages, strict=True):
+        if successors.can_replace(manifest.taken_at):
+            if is_old_enough:
                 old.append(manifest)
             continue
         if len(good) >= keep:
             later.append(manifest.name)
         if is_on_schedule and is_good(manifest):
             good.append(manifest)
-            insort(good_dates, manifest.taken_at)
+            successors.add(manifest.taken_at)
     return good[:keep], old, tuple(later)
 
 

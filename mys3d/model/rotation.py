@@ -5,8 +5,8 @@ rotate faster than its schedule. A run that such a jump caused does not count to
 run also stays for as many periods as the schedule keeps, however many newer ones there are.
 """
 
-from bisect import insort
 from collections.abc import Sequence
+from heapq import heappop, heappush
 from itertools import accumulate
 from typing import Final, NamedTuple
 
@@ -24,6 +24,23 @@ class Dates(NamedTuple):
     @property
     def time(self) -> int:
         return self.counted or self.date
+
+
+class Successors:
+    """The runs after the one that is being judged. Only the latest `kept_count` of their dates matter."""
+
+    def __init__(self, kept_count: int) -> None:
+        self._kept_count: Final = kept_count
+        self._dates: Final[list[int]] = []  # a heap
+
+    def add(self, date: int) -> None:
+        heappush(self._dates, date)
+        if len(self._dates) > self._kept_count:
+            heappop(self._dates)
+
+    def can_replace(self, date: int) -> bool:
+        """True if at least `kept_count` of them are not dated before a run of this date."""
+        return 0 < len(self._dates) == self._kept_count and self._dates[0] >= date
 
 
 def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
@@ -47,26 +64,32 @@ def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
 def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:
     """The positions of those runs, oldest first, that have enough successors and have stayed for long enough."""
     replaced = _replaced(runs, on_schedule(runs, period_ms), kept_count, now)
-    return [position for position in replaced if has_served(runs[position:], kept_count, period_ms, now)]
+    is_old_enough = old_enough(runs, kept_count, period_ms, now)
+    return [position for position in replaced if is_old_enough[position]]
 
 
-def extras(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:
-    """The positions of the runs, oldest first, that stay only because of a jump. They go when there is no room."""
+def surplus(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:
+    """The positions of the runs, oldest first, that may be deleted when no slot is free.
+
+    These are the runs that a jump of the clock caused, and those that have enough successors, whatever their age.
+    """
     counts = on_schedule(runs, period_ms)
     early = (position for position, run in enumerate(runs[:-1]) if not counts[position] and run.date <= now.date)
     return sorted({*early, *_replaced(runs, counts, kept_count, now)})
 
 
-def has_served(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> bool:
-    """True unless the clock has jumped since the first of these runs, and it may be younger than the kept periods.
+def old_enough(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[bool]:
+    """Which runs, oldest first, have the minimum age: `kept_count` periods if the clock has jumped since, else none.
 
-    Its date may be right, and a confirmation may have moved the counted time over a gap that lay before it. So its age
-    is measured from its date as soon as the counted time has reached that, and in running time until then.
+    A run's date may be right, and a confirmation may have moved the counted time over a gap that lay before it. So its
+    age is measured from its date as soon as the counted time has reached that, and in running time until then.
     """
-    if not any(run.counted for run in runs):
-        return True
-    began = max(runs[0].date, runs[0].time) if runs[0].date <= now.time else runs[0].time
-    return _is_period(now.time - began - (kept_count - 1) * period_ms, period_ms)
+    last_jump = max((position for position, run in enumerate(runs) if run.counted), default=-1)
+    ages_ms = (now.time - (max(run.date, run.time) if run.date <= now.time else run.time) for run in runs)
+    return [
+        position > last_jump or _is_period(age_ms - (kept_count - 1) * period_ms, period_ms)
+        for position, age_ms in enumerate(ages_ms)
+    ]
 
 
 def _replaced(runs: Sequence[Dates], counts: Sequence[bool], kept_count: int, now: Dates) -> list[int]:
@@ -75,15 +98,14 @@ def _replaced(runs: Sequence[Dates], counts: Sequence[bool], kept_count: int, no
     A run that does not count can be replaced by any other, or boots with the same wrong date would pile them up.
     """
     positions: list[int] = []
-    every, counting = list[int](), list[int]()  # the dates of the later runs, in ascending order
+    every, counting = Successors(kept_count), Successors(kept_count)
     for position, run in reversed(list(enumerate(runs))):
-        dates = counting if counts[position] else every
-        if len(dates) >= kept_count and dates[-kept_count] >= run.date:
+        if (counting if counts[position] else every).can_replace(run.date):
             positions.append(position)
         if run.date <= now.date:
-            insort(every, run.date)
+            every.add(run.date)
             if counts[position]:
-                insort(counting, run.date)
+                counting.add(run.date)
     return positions[::-1]
 
 

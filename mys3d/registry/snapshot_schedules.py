@@ -17,7 +17,7 @@ from mys3d import limits
 from mys3d.config.local_time import ZONE_NAME
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, Instant
-from mys3d.model.rotation import Dates, extras, outdated
+from mys3d.model.rotation import Dates, outdated, surplus
 from mys3d.model.snapshot_schedules import HOUR_MS, Locks, Period, Retention, ScheduleSettings, SnapshotSchedule
 from mys3d.model.snapshots import Snapshot, fault_of_lock
 from mys3d.registry import buckets, faults, keys, mass_changes, snapshot_locks, snapshots
@@ -27,7 +27,7 @@ from mys3d.registry.snapshots import SCHEDULE, CreateSnapshot
 from mys3d.registry.transaction import Reader, Transaction
 
 _WHOLE_PERCENT: Final = 100
-_Rule = Callable[[Sequence[Dates], int, int, Dates], list[int]]  # `outdated` or `extras`
+_Rule = Callable[[Sequence[Dates], int, int, Dates], list[int]]  # `outdated` or `surplus`
 
 
 class PendingSchedule(msgspec.Struct, frozen=True, array_like=True):
@@ -267,7 +267,7 @@ def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period
 
 
 def _make_room(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSettings) -> None:
-    """Delete a snapshot that stays only because of a jump, if there is no slot for the undo snapshot of a restore.
+    """Delete a snapshot beyond the retention count, if there is no slot for the undo snapshot of a restore.
 
     The period that has most of them gives up its oldest, so that one period cannot crowd out another.
     """
@@ -275,7 +275,7 @@ def _make_room(tx: Transaction, at: Moment, bucket: BucketId, settings: Schedule
         return
     counts = Counter(each.schedule for each in snapshots.of_bucket(tx, bucket))
     crowded = (period for period in Period if counts[period] > settings.slots.of(period) > 0)
-    choices = [_deletable(tx, at, bucket, period, settings.retention.of(period), extras) for period in crowded]
+    choices = [_deletable(tx, at, bucket, period, settings.retention.of(period), surplus) for period in crowded]
     if any(choices):
         snapshots.delete(tx, bucket, max(choices, key=len)[:1])
 

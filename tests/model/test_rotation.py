@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.model.rotation import Dates, outdated
+from mys3d.model.rotation import Dates, on_schedule, outdated, surplus
 
 DAY = 86_400_000
 
@@ -36,3 +36,5 @@ def test_which_runs_go(runs, kept_count, positions):
 def test_the_runs_of_wrong_boots_do_not_count_when_their_dates_have_come():
     runs = days(9, 10, (13, 10.01), 10.02, (13.03, 10.03), 10.04, 11, 12, 13, 14)
     assert outdated(runs, 5, DAY, runs[-1]) == [0]
+    assert on_schedule(runs, DAY) == [True, True, False, False, False, False, True, True, True, True]
+    assert surplus(runs, 5, DAY, runs[-1]) == [0, 2, 3, 4, 5]  # day 10 is one of the five that count
