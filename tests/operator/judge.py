@@ -73,9 +73,10 @@ class Holdings:
     objects: Objects = field(default_factory=dict)
     locks: dict[str, Lock] = field(default_factory=dict)  # by the path of the version
     snapshots: dict[str, Snapshot] = field(default_factory=dict)  # those taken by hand
+    jobs: frozenset[str] = frozenset()  # the background jobs that were set up
 
     def copy(self) -> "Holdings":
-        return Holdings(dict(self.objects), dict(self.locks), dict(self.snapshots))
+        return Holdings(dict(self.objects), dict(self.locks), dict(self.snapshots), self.jobs)
 
 
 @dataclass(slots=True)
@@ -138,6 +139,14 @@ class Judge:
         else:
             self._written.setdefault(name, set()).add(value)
 
+    def set_up(self, job: str) -> None:
+        self._moments.append((self.now(), self.holdings.copy()))
+        self.holdings.jobs |= {job}
+
+    def may_lack(self, job: str) -> bool:
+        """True after the restore of a backup that may be older than this job."""
+        return job not in self.holdings.jobs
+
     def since(self, time: float) -> Holdings:
         """What a copy owes that was made at an unknown moment after `time`."""
         moments = [holdings for until, holdings in self._moments if until >= time] + [self.holdings]
@@ -146,6 +155,7 @@ class Judge:
             {name: frozenset().union(*(each.objects.get(name, ABSENT) for each in moments)) for name in names},
             {path: lock for path, lock in self.holdings.locks.items() if path in moments[0].locks},
             {name: each for name, each in self.holdings.snapshots.items() if name in moments[0].snapshots},
+            moments[0].jobs,
         )
 
     def go_back_to(self, holdings: Holdings) -> None:

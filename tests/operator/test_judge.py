@@ -71,6 +71,14 @@ def test_a_copy_of_an_unknown_moment_owes_one_of_the_recent_values() -> None:
     assert court.judge.since(25).objects == {KEY: set(values[1:])}
 
 
+@pytest.mark.parametrize(("backed_up_after", "may_lack"), [(5, True), (15, False)])
+def test_only_a_backup_that_may_be_older_than_a_job_may_lack_it(backed_up_after: float, may_lack: bool) -> None:
+    court = Court(time=10)
+    court.judge.set_up("replication")
+    court.judge.go_back_to(court.judge.since(backed_up_after))
+    assert court.judge.may_lack("replication") is may_lack
+
+
 def test_after_a_restore_later_objects_have_to_be_gone() -> None:
     court = Court()
     later = court.write()

@@ -56,7 +56,6 @@ class World:
     clone: Clone | None = None
     generation: int = 1  # a restore or a recovery begins the next
     is_paused: bool = False  # by a restore or a recovery
-    may_lack_setup: bool = False  # a restored backup may be older than the replication or the schedule
     is_time_confirmed: bool = True
     is_tiered: bool = False
 

@@ -55,7 +55,6 @@ def lose_everything_and_restore(world: World) -> None:
     world.judge.go_back_to(restored[1])
     world.snapshots = None  # the backup has those of its own time, if it has the schedule at all
     world.is_tiered = world.is_time_confirmed = False
-    world.may_lack_setup = True
     _begin_a_generation(world, restored[0])
 
 

@@ -70,6 +70,7 @@ def schedule_backups(world: World) -> None:
     destination, keep = _destination(world, "nightly"), world.dice.choice([1, 1, 2, 3])
     if world.require("backup", "schedule", "set", destination, "--every", "1d", "--keep", keep):
         world.schedule = destination, keep
+        world.judge.set_up("backup schedule")
         series_of(world, destination, world.cluster).runs_count += 1
         seconds = PATIENCE_SECONDS if world.is_in_order else PATIENCE_SECONDS / 2
         world.expect(comes_true(lambda: list_backups(world, destination), seconds, 3), "the first scheduled backup")
@@ -79,7 +80,8 @@ def schedule_backups(world: World) -> None:
 def run_the_backup_schedule(world: World) -> None:
     destination, holdings = world.schedule[0], world.judge.holdings.copy()
     code, _ = world.site.ask(world.first, "backup", "schedule", "run", "--wait")
-    world.expect(code == 0 or (code == REFUSED and world.may_lack_setup), "a requested run of the backup schedule")
+    is_excused = code == REFUSED and world.judge.may_lack("backup schedule")
+    world.expect(code == 0 or is_excused, "a requested run of the backup schedule")
     series_of(world, destination, world.cluster).runs_count += code != REFUSED
     inspect_backups(world, destination, world.cluster, None if code else holdings)
 

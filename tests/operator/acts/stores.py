@@ -13,6 +13,8 @@ def replicate(world: World) -> None:
     (secret := world.site.top / "secret").write_text(SECRET_KEY)
     words = [f"{world.outside.link.url}/{REPLICAS}", "--access-key", ACCESS_KEY, "--secret-file", secret]
     world.is_replicated = world.require("replicate", "add", BUCKET, *words, *world.dice.choice([[], ["--deletes"]]))
+    if world.is_replicated:
+        world.judge.set_up("replication")
 
 
 @act("replication", 0.5, 1, lambda world: is_calm(world) and world.is_replicated and not world.is_paused)
@@ -26,7 +28,7 @@ def empty_the_target(world: World) -> None:
     world.judge.forget_replicas()
     if world.is_replica_comparable:
         inspect_replication_status(world)
-    world.expect(world.ask("replicate", "resync", BUCKET, "--yes") or world.may_lack_setup, "a resync")
+    world.expect(world.ask("replicate", "resync", BUCKET, "--yes") or world.judge.may_lack("replication"), "a resync")
 
 
 def _use_the_source(world: World) -> None:
