@@ -20,7 +20,6 @@ from typing import Any, Final
 import trio
 
 from mys3d.auth.decisions import decide_at_once
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.consensus.store import RocksStore
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.members import Addresses
@@ -33,6 +32,7 @@ from mys3d.registry.documents import POLICY, BucketPolicy
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.rights import changed, of_user
 from mys3d.registry.transaction import Reader
+from tests.consensus.memory import MemoryCluster
 
 _NODE: Final = NodeId("1" * 32)
 _OWNER, _MEMBER, _GUEST = (UserId(letter * 64) for letter in "abc")

@@ -85,7 +85,7 @@ class Store:
 
 @pytest.fixture
 async def store(nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Store]:
-    monkeypatch.setattr("mys3d.consensus.memory._first_instant", NOW - DAY)
+    monkeypatch.setattr("tests.consensus.memory._first_instant", NOW - DAY)
     sign_at_now(monkeypatch)
     client = await open_store(nursery)
     await client("PUT", "/photos")

@@ -11,8 +11,6 @@ import trio
 from mys3d import limits
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
-from mys3d.blobs.memory import MemoryBlobs
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.membership.layouts import begin
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
@@ -32,7 +30,6 @@ from mys3d.model.names import AccessKey, BucketId, BucketName, GcEpoch, Instant,
 from mys3d.model.objects import Content, Version
 from mys3d.objects.write import NewObject, commit, prepare
 from mys3d.peers import pki
-from mys3d.peers.memory import MemoryNetwork, MemoryPeers
 from mys3d.ports import Ports, Registry
 from mys3d.registry import queries
 from mys3d.registry.commands import (
@@ -48,6 +45,9 @@ from mys3d.registry.commands import (
 )
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.outcomes import Applied
+from tests.blobs.memory import MemoryBlobs
+from tests.consensus.memory import MemoryCluster
+from tests.peers.memory import MemoryNetwork, MemoryPeers
 from tests.world import FakeClock, FakeEntropy
 
 

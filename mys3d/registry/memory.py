@@ -1,4 +1,4 @@
-"""Rows in memory.        Floor: registry (pure). Called by: tests, simulation, consensus/memory.py.
+"""Rows in memory.        Floor: registry (pure). Called by: tests, simulation.
 
 Law: passes the same contract suite as the RocksDB store, which it stands for.
 """

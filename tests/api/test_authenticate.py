@@ -9,10 +9,10 @@ import pytest
 import trio
 import trio.testing
 
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.model.names import AccessKey, NodeId
 from mys3d.registry.commands import PutCredential
 from mys3d.s3 import sigv4
+from tests.consensus.memory import MemoryCluster
 
 UNSIGNED_TRAILER = {
     "x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER",

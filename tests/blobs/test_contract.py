@@ -7,7 +7,6 @@ import trio
 import trio.testing
 
 from mys3d import limits
-from mys3d.blobs.memory import MemoryBlobs
 from mys3d.blobs.store import BlobStore
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
@@ -15,6 +14,7 @@ from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch
 from mys3d.ports import Blobs
+from tests.blobs.memory import MemoryBlobs
 
 Build = Callable[..., tuple[Digest, bytes]]
 EPOCH = GcEpoch(7)

@@ -2,10 +2,10 @@
 
 import pytest
 
-from mys3d.blobs.memory import MemoryBlobs
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import digest_of
 from mys3d.model.names import GcEpoch
+from tests.blobs.memory import MemoryBlobs
 
 DATA = b"some bytes"
 NAME = digest_of(DATA)

@@ -2,10 +2,10 @@
 
 import pytest
 
-from mys3d.blobs.memory_shards import MemoryShards
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged
 from mys3d.model.shards import ShardAt
+from tests.blobs.memory_shards import MemoryShards
 from tests.coding import content, directory_id
 
 

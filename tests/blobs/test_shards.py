@@ -11,7 +11,6 @@ import pytest
 from mys3d.blobs import record
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.index import NoRoom
-from mys3d.blobs.memory import MemoryBlobs
 from mys3d.blobs.volume import Volume
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged, Unavailable
@@ -20,6 +19,7 @@ from mys3d.model.digest import partition_of
 from mys3d.model.shards import DirectoryId, Fingerprinted, Shard, ShardAt, fingerprint_of
 from mys3d.ports import Blobs
 from mys3d.ports.shards import Shards, StoredShard
+from tests.blobs.memory import MemoryBlobs
 from tests.blobs.sharded import at, rot_shard, shard_of
 from tests.coding import content, directory_id
 

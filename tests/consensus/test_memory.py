@@ -5,7 +5,6 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.members import Addresses
@@ -13,6 +12,7 @@ from mys3d.registry import codec, invariants, keys, queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import CreateBucket, CreateToken, InitialiseCluster, JoinMember, TagBucket
 from mys3d.registry.levels import LEVEL
+from tests.consensus.memory import MemoryCluster
 
 
 def initialise(node):

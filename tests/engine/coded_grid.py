@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 from typing import Any
 
-from mys3d.blobs.memory_shards import MemoryShards
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import partition_of, piece_digests
 from mys3d.model.shards import Shard, ShardAt, Slots
+from tests.blobs.memory_shards import MemoryShards
 from tests.coding import LENGTH, add_disks, content, put_coded, rotating, set_plan
 from tests.grid import Grid, read_small
 

@@ -10,12 +10,12 @@ from typing import Any
 import trio
 
 from mys3d import limits
-from mys3d.blobs.memory import MemoryBlobs
 from mys3d.engine.scheme import present_layout
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import NodeId
 from mys3d.ports import Bytes
+from tests.blobs.memory import MemoryBlobs
 from tests.coding import add_disks, put_coded, rotating, set_plan
 from tests.grid import Grid, add_node, join
 

@@ -69,8 +69,8 @@ NEVER_IN_THE_CONSOLE = (
     # The log.
     "consensus/applier.py", "consensus/comparing.py", "consensus/mirrors/snapshots.py", "consensus/snapshot.py",
     "consensus/scratch.py", "consensus/spilling.py", "console/sign_in/user_info.py", "web/certificate.py",
-    # Drivers for tests.
-    "blobs/memory", "consensus/memory.py", "peers/memory.py", "ports/",
+    # Stand-ins for a part that a process does not have.
+    "ports/",
 )  # fmt: skip
 # Functions whose plain text describes bytes that violate a protocol or a format.
 PROTOCOL_VIOLATIONS = (

@@ -19,7 +19,6 @@ from mys3d.auth.vault import Vault
 from mys3d.config import BlobsFolder, Credentials, NodeConfig, read_credentials, write_credentials
 from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.config.remembered import REMEMBERED_NAME
-from mys3d.consensus.memory import MemoryCluster, MemoryRegistry
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices
 from mys3d.model.members import Addresses
@@ -39,6 +38,7 @@ from mys3d.peers.identity import Identity
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings, CreateToken, InitialiseCluster, JoinMember, PutCredential
+from tests.consensus.memory import MemoryCluster, MemoryRegistry
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 ROOT = AccessKey("AKIAROOT")

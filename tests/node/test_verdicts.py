@@ -8,8 +8,6 @@ from typing import Any
 import pytest
 import trio
 
-from mys3d.blobs.memory import MemoryBlobs
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Unavailable
@@ -18,6 +16,8 @@ from mys3d.model.names import LogIndex, NodeId
 from mys3d.node.verdicts import Verdicts
 from mys3d.ports import Ports
 from mys3d.runtime.spin_ups import spin_ups
+from tests.blobs.memory import MemoryBlobs
+from tests.consensus.memory import MemoryCluster
 from tests.world import FakeClock
 
 NODE = NodeId("a" * 32)

@@ -19,20 +19,20 @@ from mys3d.api.services import Services
 from mys3d.auth import sessions
 from mys3d.auth.issuers import Issuers, Page
 from mys3d.auth.vault import Vault
-from mys3d.blobs.memory import MemoryBlobs
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, Instant, NodeId, UserId
 from mys3d.model.sessions import Session
 from mys3d.operations.dispatch import dispatch
-from mys3d.peers.memory import MemoryNetwork, MemoryPeers
 from mys3d.ports import Ports
 from mys3d.registry.commands import CreateKey, CreateUser, InitialiseCluster, PutCredential
 from mys3d.registry.levels import LEVEL
 from mys3d.s3.message import Request, Response, Sent
+from tests.blobs.memory import MemoryBlobs
+from tests.consensus.memory import MemoryCluster
 from tests.operations import recorded
+from tests.peers.memory import MemoryNetwork, MemoryPeers
 from tests.world import FakeClock, FakeEntropy
 
 NODE = NodeId("1" * 32)
@@ -172,7 +172,7 @@ async def client(nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch) -> Clie
 @pytest.fixture
 def on_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """The registry of `client` begins at NOW. Otherwise it is years ahead, and refuses a retention."""
-    monkeypatch.setattr("mys3d.consensus.memory._first_instant", NOW)
+    monkeypatch.setattr("tests.consensus.memory._first_instant", NOW)
 
 
 def with_session(client: Client, **changes: Any) -> Client:

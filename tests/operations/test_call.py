@@ -9,7 +9,6 @@ import pytest
 import trio
 import trio.testing
 
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
 from mys3d.model.names import (
@@ -41,6 +40,7 @@ from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
 from mys3d.s3 import promises
+from tests.consensus.memory import MemoryCluster
 
 HERE, THERE = NodeId("1" * 32), NodeId("2" * 32)
 

@@ -9,7 +9,6 @@ from random import Random
 import pytest
 import trio
 
-from mys3d.blobs.memory_shards import MemoryShards
 from mys3d.errors import Damaged, Reason, Rejected, Unavailable
 from mys3d.model.audit import Answer
 from mys3d.model.copies import Copy, CopyState
@@ -27,6 +26,7 @@ from mys3d.peers.server import Handlers
 from mys3d.ports import DiskUsage, JoinAdmission, NodeStatus, RaftStatus, SnapshotFile, SnapshotOffer
 from mys3d.runtime.buffers import Buffers
 from mys3d.runtime.meters import Garbage
+from tests.blobs.memory_shards import MemoryShards
 from tests.free_ports import free_port_run
 from tests.harness import waiting
 from tests.world import FakeClock, FakeEntropy

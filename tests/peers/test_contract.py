@@ -10,7 +10,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import digest_of
 from mys3d.model.scrub import ScrubAction
-from mys3d.peers.memory import MemoryNetwork
+from tests.peers.memory import MemoryNetwork
 from tests.world import FakeEntropy
 
 

@@ -6,7 +6,7 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
-from mys3d.peers.memory import MemoryNetwork
+from tests.peers.memory import MemoryNetwork
 
 BLOB = b"some bytes"
 NAME = digest_of(BLOB)

@@ -31,12 +31,12 @@ from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubAction, ScrubReport
-from mys3d.peers.memory_shards import CalledShards
 from mys3d.peers.messages import Segment
 from mys3d.peers.relay import Relay
 from mys3d.ports import Buffer, NodeStatus, PeerService, SnapshotOffer, WireListener
 from mys3d.ports.chains import Receipt, Route
 from mys3d.runtime.spin_ups import PatientTimeout
+from tests.peers.memory_shards import CalledShards
 from tests.simulation.threads import HERE, Host
 
 T = TypeVar("T")

@@ -7,12 +7,12 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin.access.policy_sizes import propose_within_limit
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.errors import Rejected
 from mys3d.model.names import NodeId, UserId
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateUser, PutPolicy, SetRights
 from mys3d.registry.rights import changed, of_group, of_user
+from tests.consensus.memory import MemoryCluster
 
 ANN = UserId("a" * 64)
 

@@ -56,7 +56,7 @@ async def test_an_object_that_is_replaced_just_before_its_deletion_stays(
     visitor: Any, monkeypatch: pytest.MonkeyPatch, key: str, body: bytes, level: int
 ) -> None:
     """All have one date, as after a clock was ahead."""
-    monkeypatch.setattr("mys3d.consensus.memory.MemoryCluster.now", lambda _: 4_000_000_000_123)
+    monkeypatch.setattr("tests.consensus.memory.MemoryCluster.now", lambda _: 4_000_000_000_123)
     monkeypatch.setattr("mys3d.registry.members.lowest_level", lambda _: level)
     await visitor.s3("PUT", "photos", key, body=b"x")
 

@@ -163,7 +163,7 @@ async def test_a_record_that_no_event_has_named_is_found(make_grid, autojump_clo
 
 async def test_much_surplus_is_not_read_again_while_a_home_is_away(make_grid, autojump_clock, monkeypatch) -> None:
     monkeypatch.setattr(limits, "gc_candidates_max", 8)
-    monkeypatch.setattr("mys3d.blobs.memory.digest_of", lambda data: Digest(data))
+    monkeypatch.setattr("tests.blobs.memory.digest_of", lambda data: Digest(data))
     grid = await make_grid(3)
     collector = await collector_of(grid)
     await collector.walk()

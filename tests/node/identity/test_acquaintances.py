@@ -11,7 +11,6 @@ from structlog.testing import capture_logs
 
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
-from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.membership.key_rotation import rotate, write_down
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses, Member, MemberState
@@ -23,6 +22,7 @@ from mys3d.peers import pki
 from mys3d.registry.commands import CreateToken, InitialiseCluster, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
 from mys3d.runtime.meters import Work
+from tests.consensus.memory import MemoryCluster
 from tests.harness import waiting
 
 OTHER = NodeId("b" * 32)

@@ -1,7 +1,7 @@
-"""Consensus in memory: many nodes with one shared log.        Floor: driver. Called by: tests.
+"""Consensus in memory: many nodes with one shared log.
 
-Law: a node applies the log in order with the product's own rules; when a test isolates or pauses a node, this causes
-exactly the errors that ports.Registry names.
+Invariant: a node applies the log in order with the product's own rules; when a test isolates or pauses a node, this
+causes exactly the errors that ports.Registry names.
 """
 
 from collections.abc import Callable, Iterable, Sequence

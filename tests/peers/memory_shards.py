@@ -1,4 +1,4 @@
-"""The shards of another node in the same event loop.        Floor: driver fake. Called by: peers.memory, tests."""
+"""The shards of another node in the same event loop."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, Protocol, TypeVar

@@ -1,4 +1,4 @@
-"""Shards in a dict, for tests.        Floor: blobs (driver of ports.shards.Shards). Called by: blobs.memory, tests.
+"""Shards in a dict, for tests.
 
 It does everything that the port requires except durability. Tests add directories, and cause faults with `damage`,
 `lose` and `fail`.

@@ -1,7 +1,8 @@
-"""Blobs in a dict, for tests and simulation.        Floor: blobs (driver of ports.Blobs). Called by: tests.
+"""Blobs in a dict, for tests and simulation.
 
-Law: does everything that `ports.Blobs` requires except durability, and passes the same contract suite as `BlobStore`.
-Tests cause faults: `damage` corrupts a copy, `refusal` makes every put fail, `take_offline` breaks the directory.
+Invariant: does everything that `ports.Blobs` requires except durability, and passes the same contract suite as
+`BlobStore`. Tests cause faults: `damage` corrupts a copy, `refusal` makes every put fail, `take_offline` breaks the
+directory.
 """
 
 from collections.abc import Callable, Sequence
@@ -9,7 +10,6 @@ from collections.abc import Callable, Sequence
 import trio
 
 from mys3d import limits
-from mys3d.blobs.memory_shards import MemoryShards
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message, verbatim
 from mys3d.model.body import BlobRef
@@ -17,6 +17,7 @@ from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import HIGHEST, LOWEST, Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.ports import Buffer, DiskUsage, Verification
+from tests.blobs.memory_shards import MemoryShards
 
 
 class MemoryBlobs:

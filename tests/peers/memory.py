@@ -1,9 +1,9 @@
-"""Many nodes in one event loop, connected by links that tests break.        Floor: driver fake. Called by: tests.
+"""Many nodes in one event loop, connected by links that tests break.
 
-Law: behaves like `network.PeerNetwork` and passes its contract suite. Frames of one link arrive in order or not at all.
-A link is one-way: if source -> target is cut, requests and frames from `source` do not reach `target`, and answers from
-`source` to `target` are lost after the work was done. A link of limited bandwidth carries one blob after the other, and
-that time does not count for deadlines.
+Invariant: behaves like `network.PeerNetwork` and passes its contract suite. Frames of one link arrive in order or not
+at all. A link is one-way: if source -> target is cut, requests and frames from `source` do not reach `target`, and
+answers from `source` to `target` are lost after the work was done. A link of limited bandwidth carries one blob after
+the other, and that time does not count for deadlines.
 """
 
 import math
@@ -23,12 +23,12 @@ from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubAction, ScrubReport
-from mys3d.peers.memory_shards import CalledShards
 from mys3d.peers.messages import Segment
 from mys3d.peers.relay import Relay
 from mys3d.ports import Buffer, Bytes, NodeStatus, PeerService, SnapshotOffer, WireListener
 from mys3d.ports.chains import Receipt, Route
 from mys3d.ports.shards import ShardHolder
+from tests.peers.memory_shards import CalledShards
 
 T = TypeVar("T")
 _BACKLOG_SECONDS_MAX: Final = 1.0  # a link that is busy for longer begins to forward no blob
