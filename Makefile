@@ -175,6 +175,11 @@ bench-erasure: setup ## Measure the CPU time of the erasure code
 bench-seeks: setup ## Measure which share of the sequential rate of hard disks a node reaches, in a model (root)
 	@$(BIN)/python -u -m bench.seeks $(ARGS)
 
+# About ten minutes. ARGS="--before ../old" adds another checkout, and ARGS="--parts start" takes one minute.
+.PHONY: bench-start
+bench-start: setup ## Measure the start of a node, its idle CPU and memory beside MinIO's, and the image's health check
+	@PATH=$$($(BIN)/python -m bench.stores minio) && exec $(BIN)/python -u -m bench.start $(ARGS)
+
 .PHONY: bench-snapshots
 bench-snapshots: setup ## Measure snapshots of a million objects, and writes beside them
 	@$(BIN)/python -u -m bench.snapshots $(ARGS)

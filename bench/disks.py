@@ -92,16 +92,23 @@ def measure(targets: Sequence[Target], size: int, concurrency: int, rounds: int,
         yield f"{target.name} | {rate:,.0f} | {cells(own, costs[0])} |"
 
 
+def serve_checkout(
+    checkout: Path, launch: Launch, name: str, endpoint: str, disks: Sequence[str], **settings: str
+) -> None:
+    """Start `mys3d server` of a checkout, without waiting for it."""
+    launch.serve(
+        name, "-P", "-m", "mys3d", "server", f"--address={endpoint}", *disks,
+        PYTHONPATH=str(checkout.resolve()), MYS3D_STATE=str(launch.folder / "state"), MYS3D_ADVERTISE=HOST,
+        MYS3D_ACCESS_KEY=launch.keys.access_key, MYS3D_SECRET_KEY=launch.keys.secret_key, **settings,
+    )  # fmt: skip
+
+
 def serve(name: str, checkout: Path, disks: Sequence[Path], stack: ExitStack, **settings: str) -> Target:
     """Run `mys3d server` of a checkout on these directories."""
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="mys3d-disks-")))
     launch = Launch(name, sys.executable, folder, stack)
     port = launch.port()
-    launch.serve(
-        "n1", "-P", "-m", "mys3d", "server", f"--address={HOST}:{port}", *map(str, disks),
-        PYTHONPATH=str(checkout.resolve()), MYS3D_STATE=str(folder / "state"), MYS3D_ADVERTISE=HOST,
-        MYS3D_ACCESS_KEY=launch.keys.access_key, MYS3D_SECRET_KEY=launch.keys.secret_key, **settings,
-    )  # fmt: skip
+    serve_checkout(checkout, launch, "n1", f"{HOST}:{port}", [*map(str, disks)], **settings)
     log = folder / "n1.log"
     launch.wait("n1", lambda: "API: http" in log.read_text())
     launch.wait("n1", partial(is_ok, port, "/_mys3d/health/cluster"))

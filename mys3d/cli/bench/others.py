@@ -48,24 +48,29 @@ _UNKNOWN_FILER_STORE: Final = "Supported filer stores are"  # in its log
 _LEVELDB: Final = '[leveldb2]\nenabled = true\ndir = "filer"\n'
 
 
+def serve_minio(launch: Launch, name: str, endpoint: str, drives: Sequence[str]) -> None:
+    """Start one node of MinIO, without waiting for it."""
+    launch.serve(
+        name,
+        "server",
+        f"--address={endpoint}",
+        *drives,
+        MINIO_ROOT_USER=launch.keys.access_key,
+        MINIO_ROOT_PASSWORD=launch.keys.secret_key,
+        MINIO_UPDATE="off",
+        MINIO_CALLHOME_ENABLE="off",
+        MINIO_BROWSER="off",
+        MINIO_CI_CD="1",  # accept directories on the system disk
+        _MINIO_SERVER_LOCAL=endpoint,  # in a container it cannot tell which of the drives is its own
+    )
+
+
 def _minio(launch: Launch, nodes: int) -> list[str]:
     ports = {f"n{number + 1}": launch.port() for number in range(nodes)}
     endpoints = {name: f"{launch.host(name)}:{port}" for name, port in ports.items()}
     drives = [f"http://{endpoint}{launch.folder / name}" for name, endpoint in endpoints.items()]
     for name, endpoint in endpoints.items():
-        launch.serve(
-            name,
-            "server",
-            f"--address={endpoint}",
-            *(drives if nodes > 1 else launch.disks or [name]),
-            MINIO_ROOT_USER=launch.keys.access_key,
-            MINIO_ROOT_PASSWORD=launch.keys.secret_key,
-            MINIO_UPDATE="off",
-            MINIO_CALLHOME_ENABLE="off",
-            MINIO_BROWSER="off",
-            MINIO_CI_CD="1",  # accept directories on the system disk
-            _MINIO_SERVER_LOCAL=endpoint,  # in a container it cannot tell which of the drives is its own
-        )
+        serve_minio(launch, name, endpoint, drives if nodes > 1 else launch.disks or [name])
     for name, port in ports.items():
         launch.wait(name, partial(is_ok, port, "/minio/health/cluster", launch.host(name)))
     return list(endpoints.values())

@@ -278,14 +278,20 @@ def _end(process: subprocess.Popen[bytes]) -> None:
         process.wait()
 
 
-def wait_until(process: subprocess.Popen[bytes], log: Path, name: str, is_up: Callable[[], bool]) -> None:
+def wait_until(
+    process: subprocess.Popen[bytes],
+    log: Path,
+    name: str,
+    is_up: Callable[[], bool],
+    poll_seconds: float = _POLL_SECONDS,
+) -> None:
     deadline = time.monotonic() + START_SECONDS
     while not is_up():
         if process.poll() is not None or time.monotonic() > deadline:
             how = "ended at once" if process.poll() is not None else f"did not answer within {START_SECONDS:g} s"
             end = log.read_bytes()[-_LOG_BYTES:].decode(errors="replace").strip()
             raise Failure(f"{name} {how}", "", Exit.UNREACHABLE, end)
-        time.sleep(_POLL_SECONDS)
+        time.sleep(poll_seconds)
 
 
 def answers(port: int, host: str = HOST) -> bool:
