@@ -163,8 +163,8 @@ def _split(
     dates = [Dates(each.taken_at, each.counted_at) for each in reversed(newest_first)]
     period_ms = 1000 * newest_first[0].every_seconds
     counts = reversed(on_schedule(dates, period_ms))
-    ages = reversed(old_enough(dates, keep, period_ms, dates[-1]))
-    for manifest, is_on_schedule, is_old_enough in zip(newest_first, counts, ages, strict=True):
+    have_aged = reversed(old_enough(dates, keep, period_ms, dates[-1]))
+    for manifest, is_on_schedule, is_old_enough in zip(newest_first, counts, have_aged, strict=True):
         if successors.can_replace(manifest.taken_at):
             if is_old_enough:
                 old.append(manifest)

@@ -18,6 +18,7 @@ from typing import Final
 import trio
 from pysyncobj.node import Node
 
+from mys3d.consensus.anatomy import by_id
 from mys3d.consensus.gathering import Gathering
 from mys3d.consensus.messages import Confirm, Confirmed, ReadReply, ReadRequest
 from mys3d.consensus.raft import Raft
@@ -162,7 +163,7 @@ class ReadIndex:
             self._end(current, None)
             return
         if len(self._quick) != len(raft.voters) or not raft.voters.issuperset(self._quick):
-            self._quick = sorted(raft.voters, key=lambda node: str(node.id))
+            self._quick = sorted(raft.voters, key=by_id)
         ordered = sorted(self._quick, key=lambda node: node not in raft.connected)
         needed = (len(raft.voters) + 1) // 2  # with this node a majority
         current.spare = ordered[needed:]

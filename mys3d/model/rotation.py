@@ -64,8 +64,8 @@ def on_schedule(runs: Sequence[Dates], period_ms: int) -> list[bool]:
 def outdated(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:
     """The positions of those runs, oldest first, that have enough successors and have stayed for long enough."""
     replaced = _replaced(runs, on_schedule(runs, period_ms), kept_count, now)
-    is_old_enough = old_enough(runs, kept_count, period_ms, now)
-    return [position for position in replaced if is_old_enough[position]]
+    have_aged = old_enough(runs, kept_count, period_ms, now)
+    return [position for position in replaced if have_aged[position]]
 
 
 def surplus(runs: Sequence[Dates], kept_count: int, period_ms: int, now: Dates) -> list[int]:

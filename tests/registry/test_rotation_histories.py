@@ -25,7 +25,8 @@ from tests.operations.conftest import NOW
 
 # ruff: noqa: F811
 
-SEEDS = range(*map(int, os.environ.get("ROTATION_SEEDS", "0:100").split(":")))
+# 212 and 395 fail if a snapshot that a jump has caused can replace one that was on schedule.
+SEEDS = sorted({*range(*map(int, os.environ.get("ROTATION_SEEDS", "0:100").split(":"))), 212, 395})
 MINUTE = HOUR // 60
 UNNOTICED = 15 * MINUTE  # The manual says that a smaller error of the clock is believed.
 PERIODS = {"hourly": HOUR, "daily": DAY, "weekly": 7 * DAY}
