@@ -16,6 +16,7 @@ from typing import Final, TypeVar
 
 import structlog
 import trio
+from pysyncobj.node import Node
 
 from mys3d import limits
 from mys3d.consensus import compaction, membership, messages, raft, ticker
@@ -450,17 +451,18 @@ class Consensus:
         raft, now = self.raft, self._clock.monotonic()
         if now - self._compared_clocks_at >= hand_over_seconds and raft.is_leader():
             self._compared_clocks_at, self._is_clock_doubted = now, raft.clocks.is_doubted(raft.voters)
-            if raft.hand_over(raft.clocks.better(raft.voters)):
+            if not self._is_clock_doubted:
+                return
+            earlier = members.ids_below(self._store.reader(), members.COUNTED_TIME)
+            if raft.hand_over(raft.clocks.better(raft.voters, earlier)):
                 log.error("this node hands over: its clock differs from those of the other voters", node=self.node)
-            elif self._is_clock_doubted:
-                self._hand_over_to_later_clock(now)
+            else:  # a leader of an earlier release would believe the earlier of two wrong clocks
+                self._hand_over_to_clock_ahead(now, [each for each in raft.voters if each.id not in earlier])
 
-    def _hand_over_to_later_clock(self, now: float) -> None:
+    def _hand_over_to_clock_ahead(self, now: float, voters: Sequence[Node]) -> None:
         """No clock matches the time that this leader has counted, but a voter that has run for longer may believe its
         own. Hand-overs to one voter are rate-limited, because it hands back if it does not."""
-        # A leader of an earlier release would believe the earlier of two wrong clocks.
-        earlier = members.ids_below(self._store.reader(), members.COUNTED_TIME)
-        for voter in self.raft.clocks.ahead([each for each in self.raft.voters if each.id not in earlier]):
+        for voter in self.raft.clocks.ahead(voters):
             if now >= self._next_hand_over_at.get(voter.id, now) and self.raft.hand_over({voter}):
                 self._next_hand_over_at[voter.id] = now + limits.clock_hand_over_seconds
                 log.warning("clock.handed_over", successor=voter.id)

@@ -72,6 +72,20 @@ async def test_it_does_not_hand_over_to_an_earlier_release(cluster, builders, au
     assert follower.status().term == term
 
 
+@pytest.mark.parametrize(("error_ms", "hand_overs_count"), [(-YEAR_MS, 0), (YEAR_MS, 1)])
+async def test_an_earlier_release_with_the_right_time_leads_only_if_it_will_believe_it(
+    cluster, builders, autojump_clock, monkeypatch, error_ms, hand_overs_count
+):
+    follower = await two_that_disagree(cluster, builders, is_follower_right=True)
+    leader = next(each for each in cluster.nodes.values() if each.status().is_leader)
+    leader.raft.clocks.expected, follower.raft.clocks.expected = lambda: (follower._clock.now(),), tuple
+    leader._clock.date += YEAR_MS + error_ms
+    monkeypatch.setattr("mys3d.registry.members.members", lambda _: [SimpleNamespace(id=follower.node, level=4)])
+    term = follower.status().term
+    await trio.sleep(5)
+    assert follower.status().term == term + hand_overs_count
+
+
 async def test_voters_that_believe_no_clock_hand_over_only_now_and_then(cluster, builders, autojump_clock, monkeypatch):
     monkeypatch.setattr(limits, "clock_hand_over_seconds", 8.0)
     follower = await two_that_disagree(cluster, builders, is_follower_right=False)
