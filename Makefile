@@ -25,10 +25,13 @@ run: setup ## Run a cluster of three nodes on this machine; ARGS go to `mys3d de
 # tests/conftest.py says how the workers share the tests.
 WORKERS ?= auto
 in_workers = $(BIN)/python -m pytest -n $(WORKERS) --no-loadscope-reorder $(if $(JUNIT),--junitxml='$(JUNIT)')
+# The two tiers record the time of each test. SPLIT=2/3 runs the second of three shares, as a job of CI does.
+tier = $(in_workers) -p tests.harness.durations --durations-file=build/durations/$@.jsonl \
+	$(if $(SPLIT),-p tests.harness.splitting --split=$(SPLIT))
 # These read the source and the manual. `make check` runs them, so `make test` does not.
 RULES := tests/test_house.py tests/test_docs.py tests/manual tests/messages/test_catalogue.py tests/messages/test_rules.py
 test: setup browser ## Run all tests but the slow ones and the campaigns; WORKERS=4 overrides one worker a core
-	@$(in_workers) $(RULES:%=--ignore=%) $(ARGS)
+	@$(tier) $(RULES:%=--ignore=%) $(ARGS)
 
 # The layers that a request passes, on memory versions of disks, Raft and network, without their longest files.
 FAST := $(addprefix tests/,api auth config engine iam minio model objects operations policy s3) \
@@ -49,7 +52,11 @@ check: setup ## Lint, check types, layers and house rules
 ##@ More tests
 
 test-slow: setup browser ## Run the slow tests, which `make test` leaves out
-	@$(in_workers) -m "slow and not campaign" $(ARGS)
+	@$(tier) -m "slow and not campaign" $(ARGS)
+
+.PHONY: durations
+durations: setup ## Report where the time of the last `make test` and `make test-slow` went; ARGS="--rows 50"
+	@$(BIN)/python -m tests.harness.durations $(ARGS)
 
 # The ends of the ranges in pyproject.toml, each in an environment of its own. ARGS go to pytest.
 .PHONY: test-oldest test-newest test-pythons
