@@ -10,9 +10,28 @@ permissions:
   contents: read
 
 jobs:
-  check:
+  # tests/campaigns/jobs.py divides the work, and gives each job twice its recorded time.
+  plan:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 5
+    outputs:
+      matrix: ${{ steps.plan.outputs.matrix }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: plan
+        run: |
+          matrix=$(python3 -m tests.campaigns.jobs release-check)
+          echo "matrix=$matrix" >> "$GITHUB_OUTPUT"
+
+  check:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix: ${{ fromJSON(needs.plan.outputs.matrix) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ matrix.minutes }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -34,11 +53,34 @@ jobs:
           sudo git config --system --add safe.directory "$PWD/build/s3-tests"
           sudo apt-get update
           sudo make campaign-tools
-      - name: Run the release check, as root
-        timeout-minutes: 340    # leaves time to keep the record
-        run: sudo env CI=true PATH="$PATH:$CONDA/condabin" PYTHON=python3.14 make release-check S3TESTS=build/s3-tests
+      - name: Run these parts of the release check, as root
+        run: sudo env CI=true PATH="$PATH:$CONDA/condabin" PYTHON=python3.14 make release-check S3TESTS=build/s3-tests PARTIAL=1 "$WORDS"
+        env:
+          WORDS: ${{ matrix.words }}
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: job-${{ strategy.job-index }}-attempt-${{ github.run_attempt }}
+          path: campaign-results/
+
+  # It passes only if every part has passed on this commit, and so also fails for a job that left no record.
+  verdict:
+    needs: check
+    if: ${{ !cancelled() }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: job-*
+          path: build/jobs
+      - run: python3 -m tests.campaigns.merging build/jobs/*/*/
       - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: release-check
           path: campaign-results/
+          overwrite: true

@@ -21,23 +21,12 @@ from typing import Any, Final
 from tests.campaigns import runner
 from tests.campaigns.runner import FAILED, PASSED, ROOT, RULES, SKIPPED, Result
 
+PUBLISHED_RECORD: Final = ROOT / "docs" / "release-check.json"
 NOT_RUN: Final = "not run"
 # A test of one case of a parameter may skip with a reason that begins so, if that case cannot exist on any machine.
 NOT_APPLICABLE: Final = "not applicable: "
 GATES: Final = ("check", "test", "test-slow")
 PACKAGES: Final = ("dist-python", "dist-chart")  # the campaign `image-test` builds and checks the image
-# The campaigns that run in these parts instead of their short form. A part is what an interruption can cost.
-LONG_FORMS: Final = {
-    "simulate-combined": {"simulate-combined": ["SEED=1", "SEEDS=300"]},
-    "mutants": {"mutants": []},
-    "upgrades": {
-        "upgrades-from-0.13": ["K=not 0.12 and not 0.2 and not (0.1 and not 0.13)"],
-        "upgrades-from-0.12": ["K=0.12", "SCALE=0.1"],
-        "upgrades-from-0.2": ["K=0.2", "SCALE=0.1"],
-        "upgrades-from-0.1": ["K=0.1 and not 0.12 and not 0.13 and not 0.2", "SCALE=0.1"],
-    },
-    "installs": {"installs": []},
-}
 SHORT_MINUTES_MAX: Final = 20.0  # includes the first installation of other programs
 LONG_MINUTES_MAX: Final = 120.0
 # These say where a prerequisite is. Every other variable of the makefiles could make a part smaller.
@@ -57,9 +46,10 @@ Record = dict[str, Any]
 
 
 def main(words: Sequence[str], root: Path = ROOT) -> int:
-    parts = list_parts((root / RULES.relative_to(ROOT)).read_text())
+    parts = list_parts(root)
     parser = argparse.ArgumentParser(prog="make release-check", description=__doc__)
     parser.add_argument("--only", default="", help="run only these parts now, separated by commas or spaces")
+    parser.add_argument("--partial", action="store_true", help="exit with 0 if the parts of --only have passed")
     parser.add_argument("--out", type=Path, default=root / "campaign-results", help="where each commit gets a folder")
     options = parser.parse_args(words)
     chosen = options.only.replace(",", " ").split() or list(parts)
@@ -90,18 +80,26 @@ def main(words: Sequence[str], root: Path = ROOT) -> int:
         except KeyboardInterrupt:
             print("interrupted. The same command continues here.")
     print(summarize(record, folder))
-    return int(not record["passed"])
+    return int(any(record["parts"][name]["outcome"] != PASSED for name in (chosen if options.partial else parts)))
 
 
-def list_parts(rules: str) -> dict[str, list[str]]:
+def list_parts(root: Path = ROOT) -> dict[str, list[str]]:
     """Each part, with the target and the variables that `make` gets for it."""
-    campaigns = runner.read_campaigns(rules)
+    campaigns, long_forms = runner.read_campaigns(root), runner.read_long_forms(root)
     parts = {name: [name] for name in GATES}
-    parts |= {name: [name, *variables] for name, variables in campaigns.items() if name not in LONG_FORMS}
+    parts |= {name: [name, *variables] for name, variables in campaigns.items() if name not in long_forms}
     parts |= {name: [name] for name in PACKAGES}
-    for target, forms in LONG_FORMS.items():
-        parts |= {name: [target, *variables] for name, variables in forms.items() if target in campaigns}
+    for target, forms in long_forms.items():
+        parts |= {name: [target, *variables] for name, variables in forms.items()}
     return parts
+
+
+def is_long(target: str, root: Path = ROOT) -> bool:
+    return target in GATES or target in runner.read_long_forms(root)
+
+
+def seconds_max_of(target: str, root: Path = ROOT) -> float:
+    return 60 * (LONG_MINUTES_MAX if is_long(target, root) else SHORT_MINUTES_MAX)
 
 
 def git(root: Path, *words: str) -> str:
@@ -131,10 +129,14 @@ def describe_machine() -> dict[str, Any]:
     }
 
 
+def empty_record(commit: str, parts: Mapping[str, list[str]]) -> Record:
+    entries = {name: {"make": words, "outcome": NOT_RUN} for name, words in parts.items()}
+    return {"commit": commit, "machine": describe_machine(), "passed": False, "parts": entries}
+
+
 def load(folder: Path, commit: str, parts: Mapping[str, list[str]]) -> Record:
     """Raises ValueError if the folder has a record that is not one of these parts and this commit."""
-    entries = {name: {"make": words, "outcome": NOT_RUN} for name, words in parts.items()}
-    record: Record = {"commit": commit, "machine": describe_machine(), "passed": False, "parts": entries}
+    record = empty_record(commit, parts)
     if (folder / "record.json").exists():
         record = json.loads((folder / "record.json").read_text())
     try:
@@ -168,9 +170,8 @@ def run_pending(record: Record, parts: Mapping[str, list[str]], root: Path, fold
         log, kept_log = folder / f"{name}.log", folder / f"{name}.failure-{len(failures)}.log"
         if earlier["outcome"] == FAILED and log.exists() and not kept_log.exists():
             log.replace(kept_log)
-        is_long = target in GATES or target in LONG_FORMS
-        seconds_max = 60 * (LONG_MINUTES_MAX if is_long else SHORT_MINUTES_MAX)
-        result = runner.run(name, parts[name], "full" if is_long else "short", root, folder, seconds_max, environment)
+        form = "full" if is_long(target, root) else "short"
+        result = runner.run(name, parts[name], form, root, folder, seconds_max_of(target, root), environment)
         if change := change_since(root, record["commit"]):
             print(f"{result.outcome}, but not counted: {change}")
             return

@@ -13,15 +13,18 @@ import signal
 import subprocess
 import sys
 import time
+import tomllib
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 ROOT = Path(__file__).resolve().parents[2]
 RULES = ROOT / "tests" / "campaigns.mk"
+FORMS = ROOT / "tests" / "campaigns.toml"
 LIMIT_MINUTES = {"short": 10.0, "full": 180.0}
 CLEANUP_SECONDS = 30.0  # between SIGINT, after which the fixtures stop their nodes, and SIGKILL
 NOTE_CHARACTERS_MAX = 160
@@ -40,14 +43,26 @@ class Result:
     note: str
 
 
-def read_campaigns(rules: str) -> dict[str, list[str]]:
+def read_campaigns(root: Path = ROOT) -> dict[str, list[str]]:
     """Each campaign with the variables of its short form, in the order of the file."""
-    pairs = re.findall(r"^# short: (.+)\n([a-z][a-z0-9-]*):", rules, re.MULTILINE)
-    return {name: [] if words == "all" else shlex.split(words) for words, name in pairs}
+    return _as_arguments(_read_forms(root)["short"])
+
+
+def read_long_forms(root: Path = ROOT) -> dict[str, dict[str, list[str]]]:
+    """Each campaign that the release check runs longer, with the variables of each of its parts."""
+    return {target: _as_arguments(parts) for target, parts in _read_forms(root).get("long", {}).items()}
+
+
+def _read_forms(root: Path) -> dict[str, Any]:
+    return tomllib.loads((root / FORMS.relative_to(ROOT)).read_text())
+
+
+def _as_arguments(forms: Mapping[str, Mapping[str, object]]) -> dict[str, list[str]]:
+    return {name: [f"{variable}={value}" for variable, value in form.items()] for name, form in forms.items()}
 
 
 def main(words: Sequence[str], root: Path = ROOT) -> int:
-    campaigns = read_campaigns((root / RULES.relative_to(ROOT)).read_text())
+    campaigns = read_campaigns(root)
     parser = argparse.ArgumentParser(prog="make campaigns", description=__doc__)
     parser.add_argument("--only", default="", help="names of campaigns, separated by commas or spaces")
     parser.add_argument("--resume", action="store_true", help="leave out those that passed when they last ran")

@@ -4,16 +4,18 @@ import fcntl
 import json
 import re
 import signal
-import subprocess
 import sys
+import tempfile
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
-from tests.campaigns.release_check import GATES, LONG_FORMS, PACKAGES, git, list_parts, main
-from tests.campaigns.runner import ROOT, RULES, interrupt_on_signals, read_campaigns
+from tests.campaigns.merging import merge
+from tests.campaigns.release_check import GATES, PACKAGES, git, list_parts, main
+from tests.campaigns.runner import ROOT, interrupt_on_signals, read_campaigns, read_long_forms
+from tests.campaigns.selecting import select_tests
 from tests.harness.software import RELEASES
 
 # Each part runs the script of its name, if there is one. The scripts are ignored by git.
@@ -21,13 +23,12 @@ TOY_RULES = """\
 run = @echo $@ $(K)$(SCALE)$(S3TESTS)$$MYS3D_GATEWAYS$$PYTHONPATH >> ignored/trace; [ ! -e ignored/$@ ] || . ignored/$@
 check test test-slow dist-python dist-chart:
 \t$(run)
-# short: K=few
 one:
 \t$(run)
-# short: K=few
 installs:
 \t$(run)
 """
+TOY_FORMS = '[short]\none = { K = "few" }\ninstalls = { K = "few" }\n[long.installs]\ninstalls = {}\n'
 EVERY_PART = ["check", "test", "test-slow", "one few", "dist-python", "dist-chart", "installs"]
 COMMIT = ["-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "--quiet", "--allow-empty", "-m", "a"]
 
@@ -40,6 +41,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (tmp_path / ".venv/bin/python").write_text(f"#!/bin/sh\necho {tmp_path}/mys3d\n")
     (tmp_path / ".venv/bin/python").chmod(0o700)
     (tmp_path / "tests/campaigns.mk").write_text(TOY_RULES)
+    (tmp_path / "tests/campaigns.toml").write_text(TOY_FORMS)
     (tmp_path / "Makefile").write_text("JUNIT ?=\nexport JUNIT\ninclude tests/campaigns.mk\n")
     (tmp_path / ".gitignore").write_text(".venv\nignored/\ncampaign-results/\n")
     for words in (["init", "--quiet"], ["add", "."], COMMIT):
@@ -70,6 +72,46 @@ def test_a_commit_passes_when_every_part_has(root: Path) -> None:
     assert main([], root) == 0
     assert (record_of(root)["passed"], record_of(root)["commit"]) == (True, git(root, "rev-parse", "HEAD"))
     assert sorted(trace(root)) == sorted(EVERY_PART)
+
+
+def test_a_partial_run_is_judged_by_its_own_parts_and_does_not_pass_the_commit(root: Path) -> None:
+    (root / "ignored/test").write_text("echo needs a teapot; exit 77")
+    assert main(["--only", "one,check", "--partial"], root) == 0
+    assert main(["--only", "one,test", "--partial"], root) == 1
+    assert not record_of(root)["passed"]
+
+
+def merge_after_jobs(root: Path, *jobs: str) -> int:
+    """Run each list of parts as a job with a record of its own, and merge all records."""
+    for parts in jobs:
+        main(["--only", parts, "--out", tempfile.mkdtemp(dir=root / "ignored", prefix="job-")], root)
+    return merge(sorted((root / "ignored").glob("job-*/*")), root)
+
+
+def test_merged_records_pass_only_when_every_part_has_passed_in_one_of_them(root: Path) -> None:
+    (root / "ignored/one").write_text("exit 1")
+    assert merge_after_jobs(root) == 1
+    assert merge_after_jobs(root, "check test test-slow", "one") == 1
+    assert [record_of(root)["parts"][name]["outcome"] for name in ("one", "installs")] == ["failed", "not run"]
+    assert merge_after_jobs(root, "dist-python dist-chart installs") == 1
+    (root / "ignored/one").unlink()
+    assert merge_after_jobs(root, "one") == 0
+    assert record_of(root)["passed"]
+    assert record_of(root)["parts"]["one"]["earlier_failures"] == ["see the log"]
+
+
+def test_records_of_another_commit_are_not_merged(root: Path) -> None:
+    assert merge_after_jobs(root, "") == 0
+    git(root, *COMMIT)
+    with pytest.raises(SystemExit, match="does not list the parts of this commit"):
+        merge_after_jobs(root)
+
+
+def test_records_of_different_machines_are_not_merged(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    merge_after_jobs(root, "one")
+    monkeypatch.setattr("platform.python_version", lambda: "3.99.0")
+    with pytest.raises(SystemExit, match="different machines"):
+        merge_after_jobs(root, "check")
 
 
 @pytest.mark.parametrize(
@@ -196,22 +238,18 @@ def test_variables_of_the_caller_cannot_shrink_a_part(root: Path, monkeypatch: p
 
 
 def test_the_parts_include_the_gates_of_ci_every_campaign_and_every_release() -> None:
-    parts, campaigns = list_parts(RULES.read_text()), read_campaigns(RULES.read_text())
+    parts, campaigns = list_parts(), read_campaigns()
     assert tuple(re.findall(r"^make (\S+)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)) == GATES
     assert {words[0] for words in parts.values()} == {*GATES, *PACKAGES, *campaigns}
-    assert set(LONG_FORMS["upgrades"]) == {f"upgrades-from-{release}" for release in RELEASES}
+    assert set(read_long_forms()["upgrades"]) == {f"upgrades-from-{release}" for release in RELEASES}
 
 
 @pytest.mark.slow
 def test_the_parts_of_the_upgrades_divide_all_their_tests() -> None:
-    def collect(*variables: str) -> list[str]:
-        command = ["make", "-s", "-o", "setup", "upgrades", *variables, "ARGS=--collect-only -q"]
-        printed = subprocess.check_output(command, cwd=ROOT, text=True)
-        return [line for line in printed.splitlines() if line.startswith("tests/released/")]
-
-    parts = [collect(*variables) for variables in LONG_FORMS["upgrades"].values()]
+    forms = {name: ["upgrades", *variables] for name, variables in read_long_forms()["upgrades"].items()}
+    *parts, whole = select_tests(forms | {"whole": ["upgrades"]}).values()
     assert all(parts)
-    assert sorted(test for part in parts for test in part) == sorted(collect())
+    assert sorted(test for part in parts for test in part) == sorted(whole)
 
 
 def test_a_workflow_runs_the_release_check_on_a_schedule() -> None:

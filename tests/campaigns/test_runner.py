@@ -2,25 +2,22 @@
 
 import os
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.campaigns.runner import FAILED, PASSED, ROOT, RULES, SKIPPED, judge, main, read_campaigns
+from tests.campaigns.selecting import dry_run, select_tests
 
-CAMPAIGNS = read_campaigns(RULES.read_text())
+CAMPAIGNS = read_campaigns()
+TOY_FORMS = '[short]\ngood = { WORD = "two words" }\nbad = {}\nlacking = {}\nendless = {}\n'
 TOY_RULES = """\
-# short: WORD="two words"
 good:
 \t@echo "ran $(WORD)" >> trace
-# short: all
 bad:
 \t@test -e mended
-# short: all
 lacking:
 \t@echo "needs a teapot"; exit 77
-# short: all
 endless:
 \t@echo $$$$ > pid; exec sleep 60
 """
@@ -30,6 +27,7 @@ endless:
 def root(tmp_path: Path) -> Path:
     (tmp_path / "tests").mkdir()
     (tmp_path / "tests/campaigns.mk").write_text(TOY_RULES)
+    (tmp_path / "tests/campaigns.toml").write_text(TOY_FORMS)
     (tmp_path / "Makefile").write_text("include tests/campaigns.mk\n")
     return tmp_path
 
@@ -38,9 +36,8 @@ def test_every_file_with_campaign_tests_is_run_by_a_target() -> None:
     """Judged by the text of the files and by `make -n`, since collecting all tests takes many seconds."""
     rules = (ROOT / "Makefile").read_text() + RULES.read_text()
     others = re.findall(r"^([a-z][a-z0-9-]*):.*\n(?:\t.*\n)*?\t.*(?:-m campaign|\$\(campaign\))", rules, re.MULTILINE)
-    command = ["make", "-n", "-o", "setup", *CAMPAIGNS, *others, "ARGS=", "K="]
-    recipes = subprocess.check_output(command, cwd=ROOT, text=True, env={"PATH": os.environ["PATH"]})
-    lines = [line for line in recipes.replace("\\\n", "").splitlines() if "-m campaign" in line and " -k " not in line]
+    recipes = dry_run(*CAMPAIGNS, *others, "ARGS=", "K=")
+    lines = [line for line in recipes.splitlines() if "-m campaign" in line and " -k " not in line]
     given = {path for line in lines for word in re.findall(r" (tests/\S+)", line) for path in ROOT.glob(word)}
     marked = [path for path in (ROOT / "tests").rglob("*.py") if re.search(rb"mark\.campaign\b", path.read_bytes())]
     assert len(marked) > len(CAMPAIGNS) / 2
@@ -49,9 +46,23 @@ def test_every_file_with_campaign_tests_is_run_by_a_target() -> None:
 
 def test_every_campaign_has_a_short_form() -> None:
     targets = set(re.findall(r"^([a-z][a-z0-9-]*):", RULES.read_text(), re.MULTILINE))
-    assert targets - set(CAMPAIGNS) == {"campaigns", "campaign-tools", "release-check"}, (
-        'write "# short: ..." above the target'
-    )
+    assert targets - {"campaigns", "campaign-tools", "release-check"} == set(CAMPAIGNS), "see tests/campaigns.toml"
+
+
+def test_every_variable_of_a_short_form_is_one_that_its_campaign_reads() -> None:
+    rules = RULES.read_text()
+    for name, variables in CAMPAIGNS.items():
+        rule = "".join(re.findall(rf"^{name}:.*\n(?:\t.*\n)*", rules, re.MULTILINE))
+        read = set(re.findall(r"\$\((?:call given,)?([A-Z_]+)", rule.replace("$(campaign)", "$(SEED) $(SCALE) $(K)")))
+        assert {variable.partition("=")[0] for variable in variables} <= read, name
+
+
+@pytest.mark.slow
+def test_every_short_form_selects_a_test() -> None:
+    forms = {name: [name, *variables] for name, variables in CAMPAIGNS.items()}
+    selected = select_tests(forms | {"misspelled": ["chaos", "K=no_such_test"]})
+    assert len(selected) > len(CAMPAIGNS) * 3 / 4  # the others are programs of their own, such as the simulation
+    assert [name for name, tests in selected.items() if not tests] == ["misspelled"]
 
 
 def test_the_manual_has_one_row_for_each_campaign() -> None:
