@@ -5,7 +5,7 @@ import random
 import socket
 from typing import Final
 
-from mys3d.runtime.free_ports import PORTS
+from mys3d.testing.free_ports import PORTS
 
 FIRST: Final = 10_100  # Chromium refuses port 10080
 STOP: Final = PORTS.start  # `mys3d.testing` and `mys3d bench` cannot know of a port that is given but not yet bound

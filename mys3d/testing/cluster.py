@@ -14,12 +14,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from mys3d.cli.dev.balancer import Balancer
 from mys3d.cli.dev.control import ask_supervisor
 from mys3d.cli.dev.plan import DevNode, plan_nodes
 from mys3d.cli.dev.supervisor import passes_check
 from mys3d.cli.nodes import read_node
 from mys3d.testing.accounts import new_account
-from mys3d.testing.balancer import Balancer
 from mys3d.testing.faults import NODES, Error, Faults, Request, Slowness
 from mys3d.testing.server import Server, wait_for
 from mys3d.testing.store import Account

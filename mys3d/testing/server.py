@@ -14,7 +14,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
-from mys3d.runtime.free_ports import reserved_ports
+from mys3d.testing.free_ports import reserved_ports
 
 HOST: Final = "127.0.0.1"
 

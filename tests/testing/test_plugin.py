@@ -44,8 +44,8 @@ import sys
 
 def test_nothing_is_loaded():
     ours = {name for name in sys.modules if name.startswith("mys3d")}
-    assert ours - {"mys3d.runtime", "mys3d.runtime.free_ports"} == {
-        "mys3d", "mys3d.testing", *(f"mys3d.testing.{name}" for name in ("plugin", "server", "store"))
+    assert ours == {
+        "mys3d", "mys3d.testing", *(f"mys3d.testing.{name}" for name in ("free_ports", "plugin", "server", "store"))
     }
     assert not {"trio", "msgspec", "click", "botocore"} & set(sys.modules)
 """

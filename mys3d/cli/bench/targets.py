@@ -31,7 +31,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
 from mys3d.cli.run.busy_ports import listeners_on
 from mys3d.cli.run.lifeline import ending_in_order
-from mys3d.runtime.free_ports import NoFreePorts, reserved_ports
+from mys3d.testing.free_ports import NoFreePorts, reserved_ports
 
 LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
 START_SECONDS: Final = 120.0

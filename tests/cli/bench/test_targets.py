@@ -244,6 +244,6 @@ def test_a_server_ends_with_the_bench_however_that_ends(how: signal.Signals, tmp
 
 def test_a_run_of_free_ports_is_found_or_it_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     with free_ports(3) as first:
-        monkeypatch.setattr("mys3d.runtime.free_ports.PORTS", range(first, first + 30, 10))
+        monkeypatch.setattr("mys3d.testing.free_ports.PORTS", range(first, first + 30, 10))
         with pytest.raises(Failure, match="no free ports"), free_ports(3):
             pass

@@ -10,8 +10,8 @@ from contextlib import closing
 import pytest
 from botocore.exceptions import ClientError, ReadTimeoutError
 
+from mys3d.cli.dev.balancer import Balancer
 from mys3d.testing.accounts import new_account
-from mys3d.testing.balancer import Balancer
 from mys3d.testing.faults import NODES, Error, Slowness
 from mys3d.testing.store import Store
 

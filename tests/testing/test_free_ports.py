@@ -2,8 +2,8 @@
 
 import pytest
 
-from mys3d.runtime import free_ports
-from mys3d.runtime.free_ports import NoFreePorts, reserved_ports
+from mys3d.testing import free_ports
+from mys3d.testing.free_ports import NoFreePorts, reserved_ports
 from tests.free_ports import STOP
 
 
