@@ -1,8 +1,10 @@
 """Real stores for the tests of other projects: docs/start/testing.md.
 
-pytest imports this package in every run of an environment that has mys3d, so it imports only the standard library.
+Invariant: this package imports only pytest and the standard library of Python 3.10, and its own modules by relative
+names. The distribution pytest-mys3d installs the same files as `pytest_mys3d`, without the rest of mys3d.
+Source: docs/decisions/0136-the-plugin-is-a-distribution-of-its-own.md.
 """
 
-from mys3d.testing.store import Store, temporary_store
+from .store import Store, temporary_store
 
 __all__ = ["Store", "temporary_store"]

@@ -1,75 +1,128 @@
-"""Gives each test a new account on a running store, and deletes it afterwards.
+"""Creates accounts on a running store, and deletes them with all that they own.
 
-Invariant: a test finds nothing of an earlier one. What cannot be deleted, such as a locked object, costs a new store.
+Invariant: nothing is changed outside the account that was created here, whose name is random.
 Source: docs/decisions/0090-a-pytest-plugin.md.
 """
 
 import logging
 import secrets
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass, field
 from typing import Final
 
-from mys3d.admin import calls
-from mys3d.cli.client import call_at
-from mys3d.cli.failure import Failure
-from mys3d.cli.nodes import RunningNode, read_node
-from mys3d.testing.server import Server
-from mys3d.testing.store import Account
-
-# Each account of this process gets the same key, so that clients which the code under test has cached keep working.
-_ACCESS_KEY: Final = f"TEST{secrets.token_hex(8).upper()}"
-_SECRET_KEY: Final = secrets.token_hex(20)
+from .client import Client
+from .errors import Refused, StoreError
+from .identities import delete_identities
+from .server import HOST, Server
+from .store import ROOT_KEY, Account
 
 _log: Final = logging.getLogger("mys3d.testing")
 
 
+@dataclass(frozen=True, slots=True)
+class Key:
+    """A random access key."""
+
+    access_key: str = field(default_factory=lambda: f"TEST{secrets.token_hex(8).upper()}")
+    secret_key: str = field(default_factory=lambda: secrets.token_hex(20))
+
+
+# The account of each test of this process gets the same key, so that clients which the code under test has cached keep
+# working.
+TEST_KEY: Final = Key()
+
+
 @contextmanager
-def new_account(server: Server, endpoint: str, repair: Callable[[], None] = lambda: None) -> Iterator[Account]:
-    """`repair` runs after the test, and makes all nodes serve again. If the clean-up fails, the server is stopped."""
-    name = f"test-{secrets.token_hex(6)}"  # of the user and of the bucket
+def new_account(
+    server: Server,
+    endpoint: str,
+    repair: Callable[[], None] = lambda: None,
+    *,
+    key: Key = TEST_KEY,
+    nodes: Sequence[Client] = (),
+) -> Iterator[Account]:
+    """An account on a server of ours. If the clean-up fails, the server is stopped, so the next test gets a new one.
+
+    `repair` runs after the test, and makes all nodes serve again. `nodes` are the admin ports of a cluster.
+    """
+    admin, *others = nodes or [Client(f"http://{HOST}:{server.port + 1}", ROOT_KEY, ROOT_KEY)]
     try:
-        node, *others = _running_nodes(server)
-        call_at(node, calls.CreateUser(name=name))
-        call_at(node, calls.CreateKey(user=name, access_key=_ACCESS_KEY, secret_key=_SECRET_KEY))
-        call_at(node, calls.CreateBucket(bucket=name, owner=name))
+        name = create_account(admin, key)
         for other in others:  # the call catches up first; a node that lags would take the key for the last test's
-            call_at(other, calls.ListBuckets())
+            other.call("bucket-list")
     except BaseException:
         server.stop()  # the key may belong to a user that no test has
         raise
-    yield Account(endpoint, _ACCESS_KEY, _SECRET_KEY, bucket=name)
+    account = Account(endpoint, key.access_key, key.secret_key, bucket=name)
+    yield account
     try:
         repair()
-        _delete_account(_running_nodes(server)[0], name)
-    except (Failure, RuntimeError) as error:
-        _log.info("the next test gets a new store, because this one cannot be emptied: %s", error)
+        left = delete_account(admin, account)
+    except StoreError as error:
+        left = [str(error)]
+    if left:
+        _log.info("the next test gets a new store, because this one cannot be emptied: %s", "; ".join(left))
         server.stop()
 
 
-def _running_nodes(server: Server) -> list[RunningNode]:
-    nodes = [node for directory in server.node_directories() if (node := read_node(directory))]
-    if not nodes:
-        raise RuntimeError("no node of the store is running")
-    return nodes
+def create_account(admin: Client, key: Key) -> str:
+    """Create a user with this key and with a bucket, and return the name of both. Raises StoreError."""
+    name = f"test-{secrets.token_hex(6)}"
+    admin.call("user-create", name=name)
+    try:
+        admin.call("key-create", user=name, access_key=key.access_key, secret_key=key.secret_key)
+        admin.call("bucket-create", bucket=name, owner=name)
+    except Refused:
+        admin.call("user-delete", user=name)
+        raise
+    return name
 
 
-def _delete_account(node: RunningNode, user: str) -> None:
+def delete_account(admin: Client, account: Account) -> list[str]:
+    """Delete what can be deleted, and return what stays and why. Raises StoreError."""
+    name, left = account.bucket, []
+    owner = Client(account.endpoint, account.access_key, account.secret_key, account.region)
+    for bucket in _buckets_of(admin, name):
+        if _delete_bucket(admin, bucket):
+            owner.request("DELETE", f"/{bucket}?policy=")  # a policy can deny even root, but its owner may delete it
+            if reason := _delete_bucket(admin, bucket):
+                left.append(f"the bucket {bucket} ({reason})")
+    try:
+        if left or not _deletes_user(admin, name):  # few tests use IAM, so the others save its requests
+            delete_identities(admin, name, owner)
+            if not left:
+                admin.call("user-delete", user=name)
+    except Refused as error:
+        left.append(f"its users, groups, roles or policies ({error})")
+    return left
+
+
+def _buckets_of(admin: Client, owner: str) -> Iterator[str]:
     after = ""
-    while buckets := call_at(node, calls.ListBuckets(after=after)):
-        for bucket in buckets:
-            if bucket.owner == user:
-                _delete_bucket(node, bucket.name)
-        after = buckets[-1].name
-    call_at(node, calls.DeleteUser(user=user))
+    while buckets := admin.call("bucket-list", after=after):
+        yield from (bucket["name"] for bucket in buckets if bucket["owner"] == owner)
+        after = buckets[-1]["name"]
 
 
-def _delete_bucket(node: RunningNode, bucket: str) -> None:
-    contents = call_at(node, calls.CountContents(bucket))
-    while contents.after:
-        contents = call_at(node, calls.CountContents(bucket, after=contents.after))
-    emptied = call_at(node, calls.EmptyBucket(bucket, contents.confirm, with_bucket=True))
-    while emptied.confirm:
-        emptied = call_at(node, calls.EmptyBucket(bucket, emptied.confirm, with_bucket=True))
-    if not emptied.is_bucket_deleted:
-        raise RuntimeError(f"the bucket {bucket} stays: {emptied.kept_because}")
+def _delete_bucket(admin: Client, bucket: str) -> str:
+    """Return why the bucket stays, or nothing if it is deleted."""
+    reason = ""
+    try:
+        progress = admin.call("bucket-count", bucket=bucket)
+        while progress["after"]:
+            progress = admin.call("bucket-count", bucket=bucket, after=progress["after"])
+        while progress["confirm"]:
+            progress = admin.call("bucket-empty", bucket=bucket, confirm=progress["confirm"], with_bucket=True)
+            reason = reason or progress["kept_because"]
+    except Refused as error:
+        return str(error)
+    return "" if progress["is_bucket_deleted"] else reason or "it is not empty"
+
+
+def _deletes_user(admin: Client, name: str) -> bool:
+    try:
+        admin.call("user-delete", user=name)
+    except Refused:
+        return False
+    return True

@@ -1,7 +1,4 @@
-"""The faults that one test has asked the load balancer for, and its requests.        Floor: top.
-
-Called by: cluster in the thread of the test, and balancer in its own.
-"""
+"""The faults that one test has asked the load balancer for, and its requests."""
 
 import math
 import threading

@@ -1,135 +1,170 @@
-"""The pytest fixtures `mys3d` and `mys3d_cluster`.        Floor: top. Called by: pytest, through its entry point.
+"""The pytest fixtures `mys3d`, `mys3d_shared` and `mys3d_cluster`, and their options.
 
-Invariant: a test run that uses neither fixture starts nothing, and imports only the standard library through here.
+Invariant: a test run that uses none of the fixtures starts nothing, and imports no HTTP client through here.
 Source: docs/decisions/0090-a-pytest-plugin.md.
 """
 
+from __future__ import annotations  # pytest 6 does not export the types of its objects
+
 import os
-import sys
+import warnings
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
-from importlib import import_module
+from contextlib import AbstractContextManager, closing, contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import pytest
 
-from mys3d.testing.server import HOST, Server
-from mys3d.testing.store import Account, Store, single_node
+from .errors import StoreError
+from .program import Program, find_program
+from .server import HOST, Server
+from .store import ROOT_KEY, Account, single_node
+from .variables import directing_clients
 
 if TYPE_CHECKING:
-    from mys3d.testing.cluster import Cluster, Nodes
+    from .accounts import Key
+    from .attached import AttachedStore
+    from .cluster import Cluster, Nodes
 
-# They would send requests elsewhere, or with other credentials.
-_UNSET: Final = (
-    "AWS_PROFILE",
-    "AWS_DEFAULT_PROFILE",
-    "AWS_SESSION_TOKEN",
-    "AWS_SECURITY_TOKEN",
-    "AWS_CREDENTIAL_EXPIRATION",
-    "AWS_ROLE_ARN",
-    "AWS_WEB_IDENTITY_TOKEN_FILE",
-    "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
-    "AWS_USE_FIPS_ENDPOINT",
-    "AWS_USE_DUALSTACK_ENDPOINT",
-    "AWS_ENDPOINT",
-    "AWS_ENDPOINT_URL_S3",
-    "AWS_ENDPOINT_URL_S3_CONTROL",
-    "AWS_ENDPOINT_URL_STS",
-    "AWS_ENDPOINT_URL_IAM",
-)
+# Each is an option, a variable and an ini key, in this order of precedence.
+_SETTINGS: Final = {
+    "program": "the program mys3d (default: that of this environment, else that of the PATH)",
+    "endpoint": "the S3 URL of a running mys3d, which the fixtures mys3d and mys3d_shared use instead of starting one",
+    "admin_endpoint": "the URL of its admin port (default: the port after that of the endpoint)",
+    "access_key": f"an access key that may administer it (default: {ROOT_KEY})",
+    "secret_key": f"the secret of that key (default: {ROOT_KEY})",
+}
+
+_redirected_tests: Final[list[Account]] = []  # the accounts of the running test
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("mys3d", "real S3 servers for tests")
+    for name, meaning in _SETTINGS.items():
+        option, variable = f"--mys3d-{name.replace('_', '-')}", f"PYTEST_MYS3D_{name.upper()}"
+        group.addoption(option, metavar=name.upper(), help=f"{meaning}; also {variable}")
+        parser.addini(f"mys3d_{name}", meaning)
 
 
 @pytest.fixture(name="mys3d")
-def account(_mys3d_server: Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Account]:
+def account(
+    request: pytest.FixtureRequest, _mys3d_store: Server | AttachedStore, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Account]:
     """A new account with an empty bucket on a real S3 server. Sets AWS_ENDPOINT_URL and the key variables.
 
     Attributes: bucket, endpoint, access_key, secret_key, region. The account's buckets are deleted after the test.
     """
-    if not _mys3d_server.is_running:
-        _mys3d_server.start(meanwhile=lambda: import_module("mys3d.testing.accounts"))
-    from mys3d.testing.accounts import new_account
+    from .accounts import TEST_KEY
 
-    endpoint = f"http://{HOST}:{_mys3d_server.port}"
-    with new_account(_mys3d_server, endpoint) as created, _directing_clients(created, monkeypatch):
+    with _without_traceback(), _account(request, _mys3d_store, TEST_KEY) as created, _for_test(created, monkeypatch):
+        yield created
+
+
+@pytest.fixture(scope="session")
+def mys3d_shared(request: pytest.FixtureRequest) -> Iterator[Account]:
+    """As the fixture mys3d, with one account for the whole run: for data that many tests share.
+
+    The variables stay set until the run ends. In a test that also has mys3d or mys3d_cluster, they point to that.
+    """
+    from .accounts import Key
+
+    if _redirected_tests:  # the end of this test would restore the variables of the developer's real account
+        pytest.fail("mys3d_shared cannot start after mys3d or mys3d_cluster: name it as an argument", pytrace=False)
+    with (
+        _without_traceback(),
+        _store(request.config) as store,  # not that of `mys3d`, which is replaced when a test leaves a locked object
+        _account(request, store, Key()) as created,
+        pytest.MonkeyPatch.context() as monkeypatch,
+        directing_clients(created, monkeypatch),
+    ):
         yield created
 
 
 @pytest.fixture
-def mys3d_cluster(_mys3d_nodes: "Nodes", monkeypatch: pytest.MonkeyPatch) -> Iterator["Cluster"]:
+def mys3d_cluster(_mys3d_nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     """As the fixture mys3d, on three nodes (n1, n2, n3) behind a load balancer that the test can break.
 
     Methods: kill, restart, pause, resume, slow, fail_next, heal. All faults end with the test.
     """
-    with _mys3d_nodes.lent() as cluster, _directing_clients(cluster, monkeypatch):
+    with _without_traceback(), _mys3d_nodes.lent() as cluster, _for_test(cluster, monkeypatch):
         yield cluster
 
 
 @pytest.fixture(scope="session")
-def _mys3d_server() -> Iterator[Server]:
-    with closing(single_node()) as server:
-        yield server
+def _mys3d_store(pytestconfig: pytest.Config) -> Iterator[Server | AttachedStore]:
+    with _without_traceback(), _store(pytestconfig) as store:
+        yield store
 
 
 @pytest.fixture(scope="session")
-def _mys3d_nodes() -> Iterator["Nodes"]:
-    from mys3d.testing.cluster import Nodes
+def _mys3d_nodes(pytestconfig: pytest.Config) -> Iterator[Nodes]:
+    from .cluster import Nodes
 
-    with closing(Nodes()) as nodes:
+    with _without_traceback(), closing(Nodes(_program(pytestconfig))) as nodes:
         yield nodes
 
 
 @contextmanager
-def _directing_clients(store: Store, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Point the AWS SDKs at the store, whatever account the developer's shell and files are set up for."""
-    variables = {
-        "AWS_ENDPOINT_URL": store.endpoint,
-        "AWS_ACCESS_KEY_ID": store.access_key,
-        "AWS_SECRET_ACCESS_KEY": store.secret_key,
-        "AWS_REGION": store.region,
-        "AWS_DEFAULT_REGION": store.region,
-        "AWS_CONFIG_FILE": os.devnull,
-        "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
-        "AWS_ALLOW_HTTP": "true",  # for Rust's object_store: Polars, delta-rs, obstore
-    }
-    direct = os.environ.get("no_proxy") or os.environ.get("NO_PROXY")
-    if direct != "*":
-        variables |= dict.fromkeys(("no_proxy", "NO_PROXY"), f"{direct},{HOST}" if direct else HOST)
-    undo = monkeypatch.undo
-
-    def redirect() -> None:
-        for name in _UNSET:
-            monkeypatch.delenv(name, raising=False)
-        for name, value in variables.items():
-            monkeypatch.setenv(name, value)
-
-    def undo_and_redirect() -> None:
-        """The test shares `monkeypatch` with us. Undoing its own patches must not bring back the real account."""
-        undo()
-        redirect()
-
-    redirect()
-    # `boto3.client()` caches credentials in a default session. Keep those of this test apart from all others.
-    before = _swap_boto3_session(None)
-    _clear_s3fs_instances()
+def _without_traceback() -> Iterator[None]:
     try:
-        with pytest.MonkeyPatch.context() as own:
-            own.setattr(monkeypatch, "undo", undo_and_redirect)
+        yield
+    except StoreError as error:
+        raise pytest.fail.Exception(str(error), pytrace=False) from None
+
+
+@contextmanager
+def _store(config: pytest.Config) -> Iterator[Server | AttachedStore]:
+    """The running store that the settings name, or else a server of our own, which is not started yet."""
+    if endpoint := _setting(config, "endpoint"):
+        from .attached import AttachedStore
+
+        key = _setting(config, "access_key") or ROOT_KEY, _setting(config, "secret_key") or ROOT_KEY
+        yield AttachedStore(endpoint, _setting(config, "admin_endpoint"), *key)
+    else:
+        with closing(single_node(program=_program(config))) as server:
+            yield server
+
+
+def _account(
+    request: pytest.FixtureRequest, store: Server | AttachedStore, key: Key
+) -> AbstractContextManager[Account]:
+    from .accounts import new_account
+
+    if not isinstance(store, Server):
+        return store.new_account(key, partial(_report, request))
+    if not store.is_running:
+        store.start()
+    return new_account(store, f"http://{HOST}:{store.port}", key=key)
+
+
+@contextmanager
+def _for_test(store: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    _redirected_tests.append(store)
+    try:
+        with directing_clients(store, monkeypatch):
             yield
     finally:
-        _swap_boto3_session(before)
-        _clear_s3fs_instances()
+        _redirected_tests.pop()
 
 
-def _clear_s3fs_instances() -> None:
-    """`S3FileSystem()` returns a cached instance, with the endpoint and the listings of whichever test made it."""
-    if (s3fs := sys.modules.get("s3fs")) is not None:
-        s3fs.S3FileSystem.clear_instance_cache()
+def _report(request: pytest.FixtureRequest, sentence: str) -> None:
+    """Add to the summary of warnings. Unlike `warnings.warn`, this fails no test in a project with `-W error`."""
+    message = warnings.WarningMessage(UserWarning(sentence), UserWarning, "mys3d", 0)
+    facts = {"warning_message": message, "when": "runtest", "nodeid": request.node.nodeid, "location": None}
+    request.config.hook.pytest_warning_recorded.call_historic(kwargs=facts)
 
 
-def _swap_boto3_session(session: object) -> object:
-    boto3 = sys.modules.get("boto3")
-    if boto3 is None:
-        return None
-    before = getattr(boto3, "DEFAULT_SESSION", None)
-    vars(boto3)["DEFAULT_SESSION"] = session
-    return before
+def _setting(config: pytest.Config, name: str) -> str:
+    return _given(config, name) or str(config.getini(f"mys3d_{name}"))
+
+
+def _given(config: pytest.Config, name: str) -> str:
+    """The value of the option or of the variable."""
+    return config.getoption(f"mys3d_{name}", None) or os.environ.get(f"PYTEST_MYS3D_{name.upper()}", "")
+
+
+def _program(config: pytest.Config) -> Program:
+    """A relative path starts at the ini file that has it, or else where pytest was started."""
+    name = os.path.expanduser(_setting(config, "program"))
+    folder = config.inipath.parent if config.inipath and not _given(config, "program") else config.invocation_params.dir
+    return find_program(str(folder / name) if os.path.dirname(name) else name)

@@ -1,12 +1,10 @@
-"""Runs a command of mys3d on free ports, in a temporary directory.        Floor: top. Called by: store, cluster.
+"""Runs a command of mys3d on free ports, in a temporary directory.
 
 Invariant: the process ends with the one that started it, however that ends. Neither variables nor files of the
 project under test configure it.
 """
 
-import os
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -14,11 +12,12 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
-from mys3d.testing.free_ports import reserved_ports
+from .errors import StoreError
+from .free_ports import reserved_ports
+from .program import Program, find_program
 
 HOST: Final = "127.0.0.1"
 
-_OURS: Final = ("MYS3D_", "MINIO_", "S3_", "DB_BOLT")
 _NODE_FILES: Final = ("*/node.json", "*/*/node.json")  # of a temporary node, and of `mys3d dev`
 _START_ATTEMPTS_MAX: Final = 5
 _START_SECONDS: Final = 120.0  # a few are usual; machines that run tests are busy
@@ -27,7 +26,10 @@ _POLL_SECONDS: Final = 0.01
 
 
 class Server:
-    """`arguments` gets the first port, and `is_ready` this server. The command runs in `directory`."""
+    """`arguments` gets the first port, and `is_ready` this server. The command runs in `directory`.
+
+    `release` is the oldest one of mys3d that the caller works with. Raises StoreError if there is no program.
+    """
 
     def __init__(
         self,
@@ -35,7 +37,10 @@ class Server:
         is_ready: Callable[["Server"], bool],
         variables: Mapping[str, str],
         nodes_count: int = 1,
+        program: Program | None = None,
+        release: tuple[int, int] = (0, 13),
     ) -> None:
+        self._program, self._release = program or find_program(), release
         self.port = 0
         self.directory = Path()
         self._arguments, self._is_ready, self._variables = arguments, is_ready, variables
@@ -51,17 +56,13 @@ class Server:
         """Those of the nodes that have begun to serve."""
         return sorted(path.parent for pattern in _NODE_FILES for path in self.directory.glob(pattern))
 
-    def start(self, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Start with no data, on the same ports as before if they are free. Raises RuntimeError with the log.
-
-        `meanwhile` is called while the process starts.
-        """
+    def start(self) -> None:
+        """Start with no data, on the same ports as before if they are free. Raises StoreError with the log."""
         for _ in range(_START_ATTEMPTS_MAX):
             self.stop()
             self.port = self.port or self._reservation.enter_context(reserved_ports(self._nodes_count))
             self.directory = Path(self._run.enter_context(tempfile.TemporaryDirectory(prefix="mys3d-test-")))
             self._process = self._run.enter_context(self._running())
-            meanwhile()
             if wait_for(lambda: not self.is_running or self._is_ready(self)) and self.is_running:
                 return
             log = (self.directory / "log").read_text(errors="replace")
@@ -69,7 +70,8 @@ class Server:
                 break
             self.close()
         self.close()
-        raise RuntimeError(f"the store did not start:\n{log}")
+        self._program.require(self._release)
+        raise StoreError(f"the store did not start:\n{log}")
 
     def stop(self) -> None:
         """End the process and delete its data. The ports stay reserved."""
@@ -83,12 +85,8 @@ class Server:
     @contextmanager
     def _running(self) -> Iterator[subprocess.Popen[bytes]]:
         """The process ends when its standard input closes, so also when this one is killed."""
-        environment = {name: value for name, value in os.environ.items() if not name.startswith(_OURS)}
-        environment |= {**self._variables, "TMPDIR": str(self.directory)}
-        if "PYTHONPATH" in environment:  # its entries may be relative to our working directory
-            entries = environment["PYTHONPATH"].split(os.pathsep)
-            environment["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, entries))
-        command = [sys.executable, "-m", "mys3d", *self._arguments(self.port), "--until-stdin-closes"]
+        environment = {**self._program.environment(), **self._variables, "TMPDIR": str(self.directory)}
+        command = [*self._program.command, *self._arguments(self.port), "--until-stdin-closes"]
         with (
             (self.directory / "log").open("wb") as log,
             subprocess.Popen(

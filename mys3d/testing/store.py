@@ -1,10 +1,14 @@
-"""A store of one node that keeps nothing.        Floor: top. Called by: fixtures of other projects, plugin."""
+"""A store of one node that keeps nothing."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
+from typing import Final
 
-from mys3d.testing.server import HOST, Server
+from .program import Program
+from .server import HOST, Server
+
+ROOT_KEY: Final = "minioadmin"  # the access key of a temporary node, and its secret
 
 
 @dataclass(frozen=True, slots=True)
@@ -12,8 +16,8 @@ class Store:
     """The address of a store, and a key for it."""
 
     endpoint: str
-    access_key: str = "minioadmin"
-    secret_key: str = "minioadmin"
+    access_key: str = ROOT_KEY
+    secret_key: str = ROOT_KEY
     region: str = "us-east-1"
 
 
@@ -32,10 +36,11 @@ def temporary_store(*buckets: str) -> Iterator[Store]:
         yield Store(f"http://{HOST}:{server.port}")
 
 
-def single_node(buckets: Sequence[str] = ()) -> Server:
+def single_node(buckets: Sequence[str] = (), program: Program | None = None) -> Server:
     """A node that is not started yet."""
     return Server(
         lambda port: ["server", "--temporary", "--address", f"{HOST}:{port}"],
         lambda server: bool(server.node_directories()),  # an open port could be that of another program
         {"MYS3D_BUCKETS": ",".join(buckets), "MYS3D_ADVERTISE": HOST},
+        program=program,
     )

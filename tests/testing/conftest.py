@@ -5,8 +5,9 @@ import boto3
 import pytest
 from botocore.config import Config
 
+from mys3d.testing.client import Client
 from mys3d.testing.server import Server
-from mys3d.testing.store import Store, single_node
+from mys3d.testing.store import ROOT_KEY, Store, single_node
 
 collect_ignore = ["examples"]  # a project of its own: test_plugin.py and `make installs` run it
 
@@ -22,6 +23,16 @@ def server(shared_node: Server) -> Server:
     if not shared_node.is_running:
         shared_node.start()
     return shared_node
+
+
+@pytest.fixture
+def endpoint(server: Server) -> str:
+    return f"http://127.0.0.1:{server.port}"
+
+
+@pytest.fixture
+def admin(server: Server) -> Client:
+    return Client(f"http://127.0.0.1:{server.port + 1}", ROOT_KEY, ROOT_KEY)
 
 
 @pytest.fixture(scope="session")

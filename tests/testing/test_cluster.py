@@ -6,6 +6,8 @@ from contextlib import closing
 import pytest
 from botocore.exceptions import ClientError, ConnectionClosedError, ReadTimeoutError, ResponseStreamingError
 
+from mys3d.cli.dev.fault_injector import FaultInjector
+from mys3d.cli.failure import Failure
 from mys3d.testing.cluster import Nodes
 
 pytestmark = pytest.mark.slow
@@ -52,12 +54,15 @@ def test_without_a_majority_requests_fail_and_data_survives(cluster, connect) ->
     assert connect(cluster, **PATIENT).get_object(Bucket=cluster.bucket, Key="a")["Body"].read() == BODY
 
 
-def test_the_process_id_of_a_killed_node_is_not_signalled(cluster, monkeypatch) -> None:
-    cluster.kill("n2")
-    with monkeypatch.context() as patch:
-        patch.setattr("mys3d.cli.nodes.is_alive", lambda _pid: True)  # as if another process had got that id
-        with pytest.raises(RuntimeError, match="not running"):
-            cluster.pause("n2")
+def test_the_process_id_of_a_killed_node_is_not_signalled(nodes, cluster, monkeypatch) -> None:
+    with closing(FaultInjector()) as injector:  # in this process, where the patch reaches it
+        injector.begin(str(nodes._server.directory / "cluster"), nodes._server.port)
+        injector.kill(["n2"])
+        with monkeypatch.context() as patch:
+            patch.setattr("mys3d.cli.nodes.is_alive", lambda _pid: True)  # as if another process had got that id
+            with pytest.raises(Failure, match="not running"):
+                injector.pause(["n2"])
+        injector.heal()
 
 
 def test_a_paused_node_gets_the_next_request_and_the_retry_goes_elsewhere(cluster, connect) -> None:
@@ -92,6 +97,24 @@ def test_no_fault_outlives_its_test(nodes, connect) -> None:
         s3.create_bucket(Bucket="demo")
         assert [len(s3.list_buckets()["Buckets"]) for _ in range(2)] == [2, 2]
         assert {request.node for request in cluster.requests} == {"n1", "n2", "n3"}
+
+
+def test_a_slow_node_gets_the_next_request(cluster, connect) -> None:
+    cluster.slow("n3", seconds=3600)
+    with pytest.raises(ReadTimeoutError):
+        connect(cluster, read_timeout=0.3).list_buckets()
+    cluster.slow("n3", seconds=0)
+    connect(cluster).list_buckets()
+    assert [(request.node, request.status) for request in cluster.requests] == [("n3", None), ("n3", 200)]
+
+
+def test_an_injector_that_ends_leaves_no_node_paused_and_is_replaced(nodes, connect) -> None:
+    with nodes.lent() as cluster:
+        cluster.pause()
+        nodes._injector.stop()
+        assert connect(cluster, endpoint=cluster.endpoints["n1"], **PATIENT).list_buckets()["Buckets"]
+    with nodes.lent() as cluster:
+        assert [bucket["Name"] for bucket in connect(cluster).list_buckets()["Buckets"]] == [cluster.bucket]
 
 
 def test_an_unknown_node_is_refused(cluster) -> None:

@@ -44,21 +44,66 @@ import sys
 
 def test_nothing_is_loaded():
     ours = {name for name in sys.modules if name.startswith("mys3d")}
-    assert ours == {
-        "mys3d", "mys3d.testing", *(f"mys3d.testing.{name}" for name in ("free_ports", "plugin", "server", "store"))
-    }
+    names = ("errors", "free_ports", "plugin", "program", "server", "store", "variables")
+    assert ours == {"mys3d", "mys3d.testing", *(f"mys3d.testing.{name}" for name in names)}
     assert not {"trio", "msgspec", "click", "botocore"} & set(sys.modules)
 """
 
+ATTACHED = """
+import datetime, os, sys
+import boto3
 
-def run_pytest(project: Path, *arguments: str, **variables: str) -> str:
+def only_what_windows_has(event, arguments):
+    assert event not in ("subprocess.Popen", "os.fork", "os.kill", "fcntl.flock", "socket.bind"), event
+
+session = boto3.Session()  # it may start `uname`
+session.client("s3", region_name="us-east-1", aws_access_key_id="a", aws_secret_access_key="b")
+sys.addaudithook(only_what_windows_has)
+
+def test_a_lock_is_left(mys3d):
+    assert not [name for name in sys.modules if name.startswith("mys3d.") and not name.startswith("mys3d.testing")]
+    s3, bucket = boto3.client("s3"), f"{mys3d.bucket}-locked"
+    s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    s3.put_object(Bucket=bucket, Key="a", ObjectLockLegalHoldStatus="ON")
+
+def test_both_accounts(mys3d, mys3d_shared):
+    assert mys3d.endpoint == mys3d_shared.endpoint == os.environ["EXPECTED"]
+    assert [bucket["Name"] for bucket in boto3.client("s3").list_buckets()["Buckets"]] == [mys3d.bucket]
+"""
+
+SHARED = """
+import boto3, pytest
+
+def names():
+    return [bucket["Name"] for bucket in boto3.client("s3").list_buckets()["Buckets"]]
+
+@pytest.fixture(scope="session")
+def data(mys3d_shared):
+    boto3.client("s3").create_bucket(Bucket="uploads")
+    yield
+    assert mys3d_shared.bucket in names()
+
+def test_first(data, mys3d_shared):
+    assert names() == [mys3d_shared.bucket, "uploads"]
+
+def test_whose_store_is_replaced(mys3d, data):
+    assert names() == [mys3d.bucket]
+    boto3.client("s3").create_bucket(Bucket="uploads", ObjectLockEnabledForBucket=True)
+    boto3.client("s3").put_object(Bucket="uploads", Key="a", ObjectLockLegalHoldStatus="ON")
+
+def test_the_data_is_still_there(data, mys3d_shared):
+    assert names() == [mys3d_shared.bucket, "uploads"]
+"""
+
+
+def run_pytest(project: Path, *arguments: str, code: int = 0, **variables: str) -> str:
     """Nothing may be left in the directory for temporary files."""
     (project / "tmp").mkdir()
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "AWS_"))}
     environment |= {"TMPDIR": str(project / "tmp"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **variables}
     command = [sys.executable, "-m", "pytest", "-q", "-W", "error", "-p", "mys3d", "--basetemp=base", *arguments]
     done = subprocess.run(command, cwd=project, env=environment, capture_output=True, text=True, timeout=600)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == code, done.stdout + done.stderr
     assert list((project / "tmp").iterdir()) == []
     return done.stdout
 
@@ -81,14 +126,46 @@ def test_a_run_without_the_fixtures_loads_nothing(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_examples_pass_under_xdist(tmp_path: Path) -> None:
-    """aiobotocore needs another botocore than ours, so only `make installs` runs the examples that use it."""
+    """aiobotocore needs another botocore than ours, so only `make installs` runs the examples with it or moto."""
     shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
-    assert " passed" in run_pytest(
-        tmp_path, "-p", "xdist", "-n", "2", "--ignore=test_asyncio.py", "--ignore=test_s3fs.py"
-    )
+    ignored = [f"--ignore=test_{name}.py" for name in ("asyncio", "s3fs", "moto")]
+    assert " passed" in run_pytest(tmp_path, "-p", "xdist", "-n", "2", *ignored)
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/start/testing.md"])
+@pytest.mark.slow
+def test_shared_data_outlives_the_tests_that_have_an_account_of_their_own(tmp_path: Path) -> None:
+    (tmp_path / "test_shared.py").write_text(SHARED)
+    assert "3 passed" in run_pytest(tmp_path)
+
+
+def test_shared_data_cannot_begin_inside_a_test_with_an_account(tmp_path: Path, endpoint: str) -> None:
+    (tmp_path / "test_late.py").write_text("def test_late(mys3d, request): request.getfixturevalue('mys3d_shared')")
+    assert "name it as an argument" in run_pytest(tmp_path, f"--mys3d-endpoint={endpoint}", code=1)
+
+
+@pytest.mark.parametrize("workers", [(), pytest.param(("-p", "xdist", "-n", "2"), marks=pytest.mark.slow)])
+def test_attached_fixtures_start_nothing_and_report_a_lock(tmp_path: Path, server, endpoint: str, workers) -> None:
+    (tmp_path / "test_attached.py").write_text(ATTACHED)
+    (tmp_path / "pytest.ini").write_text(f"[pytest]\nmys3d_endpoint = {endpoint}\nmys3d_program = nowhere\n")
+    report = run_pytest(tmp_path, *workers, EXPECTED=endpoint)
+    assert "2 passed, 1 warning" in report
+    assert re.search(r"the account (test-\w+) stays on \S+, with the bucket \1-locked \(a: locked\)", report), report
+
+
+@pytest.mark.parametrize("source", ["ini", "variable", "option"])
+def test_a_missing_program_is_one_line_and_the_option_counts_most(tmp_path: Path, source: str) -> None:
+    (tmp_path / "project").mkdir()
+    (tmp_path / "project" / "test_one.py").write_text("def test_one(mys3d): pass")
+    (tmp_path / "project" / "pytest.ini").write_text("[pytest]\nmys3d_program = bin/ini\n")
+    variables = {} if source == "ini" else {"PYTEST_MYS3D_PROGRAM": "bin/variable"}
+    options = ["--mys3d-program=bin/option"] if source == "option" else []
+    lines = run_pytest(tmp_path, "project", *options, code=1, **variables).splitlines()
+    path = (tmp_path / "project" if source == "ini" else tmp_path) / "bin" / source
+    assert "ERROR at setup" in lines[2] and "short test summary" in lines[4]
+    assert lines[3].startswith(f"expected the program mys3d at {path}, ")
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/start/testing.md", "docs/reference/fixtures.md"])
 def test_the_examples_of_the_manual_are_those_that_run(page: str) -> None:
     examples = "".join(path.read_text() for path in EXAMPLES.glob("*.py"))
     blocks = re.findall(r"^```python\n(.*?)^```", (ROOT / page).read_text(), re.DOTALL | re.MULTILINE)

@@ -1,7 +1,6 @@
-"""An HTTP load balancer on loopback that injects faults.        Floor: top. Called by: cluster.
+"""An HTTP load balancer on loopback that injects faults.
 
-Invariant: without a fault, headers and bodies pass unchanged, so signatures hold. It runs in a thread of its own, and
-shares no event loop with the test.
+Invariant: without a fault, headers and bodies pass unchanged, so signatures hold. It runs in a thread of its own.
 """
 
 import socket

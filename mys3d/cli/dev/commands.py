@@ -38,6 +38,7 @@ _data = click.option("--data", metavar="DIR", help="Where the cluster is kept [M
     help="Write a JSON file here once all nodes are ready.",
 )
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
+@click.option("--fault-injector", is_flag=True, hidden=True)  # for the fixture mys3d_cluster
 @click.pass_context
 def dev(
     context: click.Context,
@@ -46,6 +47,7 @@ def dev(
     port: str | None,
     ready_file: Path | None,
     until_stdin_closes: bool,
+    fault_injector: bool,
 ) -> None:
     """Run a whole cluster on this machine, to try it and to break it.
 
@@ -55,6 +57,13 @@ def dev(
         return
     refuse_profile(data)
     modes.keep_private()
+    if fault_injector:
+        from mys3d.cli.dev.fault_injector import run_fault_injector
+
+        if ready_file is None:
+            raise Failure("--fault-injector needs --ready-file", code=Exit.USAGE)
+        run_fault_injector(ready_file)
+        return
     plan = plan_of(data, nodes, port)
     run_dev(plan, ready_file, until_stdin_closes)
 

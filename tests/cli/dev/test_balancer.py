@@ -14,6 +14,9 @@ from mys3d.cli.dev.balancer import Balancer
 from mys3d.testing.accounts import new_account
 from mys3d.testing.faults import NODES, Error, Slowness
 from mys3d.testing.store import Store
+from tests.testing.conftest import connect, server, shared_node
+
+__all__ = ["connect", "server", "shared_node"]  # fixtures
 
 BODY = random.Random(0).randbytes(3_000_000)
 

@@ -1,0 +1,99 @@
+"""Sends HTTP requests to a store, and calls its admin API with an access key.
+
+Invariant: the secret key is never sent, and no proxy or redirect is followed.
+Source: Signature Version 4; docs/decisions/0112-profiles-sign-admin-calls-with-access-keys.md.
+"""
+
+import hashlib
+import hmac
+import http.client
+import json
+import time
+from collections.abc import Mapping
+from contextlib import closing
+from dataclasses import dataclass, field
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+from .errors import Refused, StoreError
+
+REQUEST_SECONDS: Final = 60.0  # machines that run tests are busy
+
+_API_PATH: Final = "/_mys3d/api/v1"
+_RESPONSE_BYTES_MAX: Final = 256 * 1024 * 1024  # the largest is the list of a test's requests
+
+
+@dataclass(frozen=True, slots=True)
+class Response:
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+
+    def json(self) -> Any:
+        """None: the body is not JSON."""
+        try:
+            return json.loads(self.body)
+        except ValueError:
+            return None
+
+
+def send(
+    method: str, url: str, body: bytes = b"", headers: Mapping[str, str] | None = None, seconds: float = REQUEST_SECONDS
+) -> Response:
+    """Send one request on a new connection. Raises StoreError if there is no response."""
+    parts = urlsplit(url)
+    connect = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
+    try:
+        with closing(connect(parts.netloc, timeout=seconds)) as connection:
+            connection.request(method, f"{parts.path}?{parts.query}".removesuffix("?"), body or None, headers or {})
+            with connection.getresponse() as response:
+                return Response(response.status, response.headers, response.read(_RESPONSE_BYTES_MAX))
+    except (OSError, http.client.HTTPException) as error:
+        raise StoreError(f"{parts.scheme}://{parts.netloc} does not respond: {error}") from error
+
+
+@dataclass(frozen=True, slots=True)
+class Client:
+    """An endpoint, and the key that signs the requests to it."""
+
+    endpoint: str
+    access_key: str
+    secret_key: str = field(repr=False)
+    region: str = "us-east-1"  # the admin API accepts any
+
+    def call(self, name: str, /, **fields: object) -> Any:
+        """Make a call of the admin API, and return its JSON. Raises Refused, StoreError."""
+        response = self.request("POST", f"{_API_PATH}/{name}", json.dumps(fields).encode(), "application/json")
+        document = response.json()
+        if response.status == 200 and document is not None:
+            return document
+        if not isinstance(document, dict) or "error" not in document:
+            raise Refused(f"{self.endpoint} is not the admin port of mys3d: it responded with {response.status}")
+        if response.status == 401 and "code" not in document:
+            raise Refused(f"{self.endpoint} runs a release of mys3d before 0.13, which the fixtures need: upgrade it")
+        subject = f"the access key {self.access_key}" if response.status in (401, 403) else name
+        raise Refused(f"{self.endpoint} refused {subject}: {document['error']}")
+
+    def request(
+        self, method: str, target: str, body: bytes = b"", content_type: str = "text/plain", service: str = "s3"
+    ) -> Response:
+        """Send a signed request. `target` is a path and a query, both in canonical form. Raises StoreError."""
+        path, _, query = target.partition("?")
+        now, body_hash = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time())), hashlib.sha256(body).hexdigest()
+        headers = {  # sorted by name
+            "content-type": content_type,
+            "host": urlsplit(self.endpoint).netloc,
+            "x-amz-content-sha256": body_hash,
+            "x-amz-date": now,
+        }
+        names, scope = ";".join(headers), f"{now[:8]}/{self.region}/{service}/aws4_request"
+        lines = [f"{name}:{value}" for name, value in headers.items()]
+        canonical = "\n".join([method, path, query, *lines, "", names, body_hash])
+        text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256(canonical.encode()).hexdigest()])
+        digest = f"AWS4{self.secret_key}".encode()
+        for part in (*scope.split("/"), text):
+            digest = hmac.digest(digest, part.encode(), "sha256")
+        headers["authorization"] = (
+            f"AWS4-HMAC-SHA256 Credential={self.access_key}/{scope}, SignedHeaders={names}, Signature={digest.hex()}"
+        )
+        return send(method, self.endpoint + target, body, headers)
