@@ -277,7 +277,7 @@ kubernetes: setup ## Install, upgrade, drain and scale the Helm chart under a re
 	@$(campaign) tests/docker/test_chart.py tests/cli/kubernetes tests/outside/test_kubernetes.py $(ARGS)
 
 installs: setup ## Install from the wheel and a git URL with pip, pipx and uv, on Python 3.11 and 3.14, and use it
-	@$(campaign) tests/distribution/test_installs.py $(ARGS)
+	@$(campaign) tests/distribution/test_installs.py tests/distribution/test_plugin_installs.py $(ARGS)
 
 publishing: setup ## Lint the workflows, and publish to a package index and a registry on loopback
 	@$(campaign) tests/distribution/test_publish.py $(ARGS)

@@ -25,6 +25,10 @@ from tests.outside.kubernetes import HELM
 DIST: Final = ROOT / "dist"
 WHEEL: Final = f"mys3d-{__version__}-py3-none-any.whl"
 SOURCE_PACKAGE: Final = f"mys3d-{__version__}.tar.gz"
+PLUGIN_FOLDER: Final = "mys3d/testing"  # the project pytest-mys3d
+PLUGIN_WHEEL: Final = f"pytest_{WHEEL}"
+PLUGIN_SOURCE_PACKAGE: Final = f"pytest_{SOURCE_PACKAGE}"
+PYTHON_PACKAGES: Final = (WHEEL, SOURCE_PACKAGE, PLUGIN_WHEEL, PLUGIN_SOURCE_PACKAGE)
 PACKAGED_CHART: Final = f"mys3d-{__version__}.tgz"
 # Of this machine, as registries name it.
 ARCHITECTURE: Final = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
@@ -49,8 +53,9 @@ def helm_program() -> str:
 
 
 def build_python(folder: Path) -> None:
-    """Build the source package, and the wheel from that, so that a file which it lacks is missed."""
-    subprocess.run([python_tools(), "-I", "-m", "build", "--quiet", "--outdir", folder, ROOT], check=True)
+    """Build both source packages, and each wheel from its own, so that a file which that lacks is missed."""
+    for project in (ROOT, ROOT / PLUGIN_FOLDER):
+        subprocess.run([python_tools(), "-I", "-m", "build", "--quiet", "--outdir", folder, project], check=True)
 
 
 def build_images(folder: Path) -> None:

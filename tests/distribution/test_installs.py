@@ -50,16 +50,20 @@ def test_a_new_installation_works(tmp_path: Path, source: str, installer: str, v
     installation.add(*BESIDE)
     installation.check_dependencies()
     examples = Path(shutil.copytree(EXAMPLES, tmp_path / "examples", ignore=shutil.ignore_patterns("__pycache__")))
-    report = installation.run(installation.venv / "bin" / "pytest", "-q", "-n", "2", folder=examples)
+    # test_plugin_installs.py runs the example with moto, whose many requirements would slow down each resolver here.
+    report = installation.run(
+        installation.venv / "bin" / "pytest", "-q", "-n", "2", "--ignore=test_moto.py", folder=examples
+    )
     summary = report.splitlines()[-1]
     assert "skipped" not in summary, report
     print(f"\n{installer}, Python {version}, {Path(source).name}: installed in {seconds:.0f} s; examples: {summary}")
 
 
 def printed_lines() -> list[str]:
+    """Those that install the command. test_plugin_installs.py has that of pytest-mys3d."""
     blocks = [*blocks_of("../README.md", "sh"), *blocks_of("start/install.md", "sh")]
-    lines = {line.partition("#")[0].strip() for block in blocks for line in block.splitlines()}
-    return sorted(line for line in lines if line.startswith(INSTALLERS))
+    lines = {line.partition(" #")[0].strip() for block in blocks for line in block.splitlines()}
+    return sorted(line for line in lines if line.startswith(INSTALLERS) and "subdirectory" not in line)
 
 
 @pytest.mark.parametrize("line", printed_lines())

@@ -88,7 +88,7 @@ def test_the_python_packages_reach_an_index(tmp_path: Path) -> None:
     with serving(port, server, "run", "-i", "127.0.0.1", "-p", str(port), "-a", ".", "-P", ".", index):
         done = publish("python", tmp_path, PYPI_TOKEN="token", TWINE_REPOSITORY_URL=url, PATH=path)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert set(os.listdir(index)) == {build.WHEEL, build.SOURCE_PACKAGE}
+    assert set(os.listdir(index)) == set(build.PYTHON_PACKAGES)
 
 
 @pytest.fixture

@@ -1,7 +1,7 @@
 """Prints the version, or sets it: python -m tests.distribution.version [NEW].
 
 Its source is `mys3d.__version__`, which the Python package reads. Helm needs it in Chart.yaml too, so that the chart
-installs from a clone.
+installs from a clone, and so does pytest-mys3d, whose source package has nothing else of mys3d.
 """
 
 import re
@@ -13,6 +13,7 @@ ROOT: Final = Path(__file__).resolve().parents[2]
 SOURCE: Final = "mys3d/__init__.py"
 PATTERNS: Final = {
     SOURCE: re.compile(r'^(__version__ = ")([^"]*)', re.MULTILINE),
+    "mys3d/testing/pyproject.toml": re.compile(r'^(version = ")([^"]*)', re.MULTILINE),
     "docker/helm/mys3d/Chart.yaml": re.compile(r"^((?:version|appVersion): )(\S+)", re.MULTILINE),
 }
 # Python packages and Helm spell pre-releases differently, so only this form is one version for all.
