@@ -96,8 +96,8 @@ version: ## Print the version; VERSION=1.2.3 sets it everywhere
 # See docs/develop/releasing.md. IMAGE is the name of the images, ENGINE chooses docker, podman or buildah, and BUILD has
 # more options for its `build`.
 .PHONY: dist dist-python dist-images dist-chart
-dist: dist-python dist-chart dist-images ## Build and check the wheel, the source package, the chart and the images, in dist/
-dist-python: setup ## Build and check only the wheel and the source package
+dist: dist-python dist-chart dist-images ## Build and check the wheels, the source packages, the chart and the images, in dist/
+dist-python: setup ## Build and check only the wheels and source packages of mys3d and pytest-mys3d
 	@$(BIN)/python -m tests.distribution.build python
 	@$(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml='$(JUNIT)') -m campaign tests/distribution/test_python.py
 dist-chart: setup ## Package and check only the Helm chart
@@ -190,6 +190,11 @@ bench-start: setup ## Measure the start of a node, its idle CPU and memory besid
 .PHONY: bench-snapshots
 bench-snapshots: setup ## Measure snapshots of a million objects, and writes beside them
 	@$(BIN)/python -u -m bench.snapshots $(ARGS)
+
+# About two minutes. ARGS="--before ../old" adds another checkout, and ARGS=--cluster the fixture mys3d_cluster.
+.PHONY: bench-fixtures
+bench-fixtures: setup ## Measure a run with one test of the pytest fixture, and each further test, beside moto
+	@$(BIN)/python -u -m bench.fixtures $(ARGS)
 
 .PHONY: bench-find
 bench-find: setup ## Measure find and du in a million objects, and mc find on MinIO; ARGS="--keep DIR"
