@@ -352,6 +352,10 @@ class Directory:
             if place.length >= limits.punch_bytes_min and len(self._dead) < limits.punches_waiting_max:
                 self._dead.append(place)
 
+    def has_space_to_free(self) -> bool:
+        """False if `punch_dead` would do nothing."""
+        return bool(self._dead) or self._volumes.has_retired()
+
     def punch_dead(self) -> int:
         """Punch out the data of forgotten blobs and return their number. Waits for the disk: runs in a thread.
 

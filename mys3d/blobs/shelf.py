@@ -97,6 +97,9 @@ class Shelf:
             self._open.pop(number, None)
             self._retired.append(self._volumes.pop(number))
 
+    def has_retired(self) -> bool:
+        return bool(self._retired)
+
     def close_retired(self) -> None:
         """Close the removed volumes that are not pinned any more."""
         with self._lock:

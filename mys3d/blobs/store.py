@@ -148,10 +148,7 @@ class BlobStore:
             nursery.start_soon(self.tiers.run)
 
     async def _rest(self) -> None:
-        if self.is_quiet():
-            await next_tick(limits.quiet_disk_seconds)
-        else:
-            await trio.sleep(limits.reclaim_seconds)
+        await next_tick(limits.quiet_disk_seconds if self.is_quiet() else limits.reclaim_seconds)
 
     async def _sweep(self) -> None:
         while True:

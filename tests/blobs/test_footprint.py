@@ -29,10 +29,13 @@ def test_a_hole_counts_as_free_only_where_it_is_known_to_be(
     directory = open_directory()
     directory.commit([new_blob(seed, MIB) for seed in range(8)])
     assert directory.reclaimable_bytes == 0
+    assert not directory.has_space_to_free()
     for seed in range(4):
         directory.forget(new_blob(seed, MIB).digest)
+    assert directory.has_space_to_free() == (holes is not Holes.USELESS)
     assert directory.reclaimable_bytes == 4 * record_bytes(MIB)
     assert directory.punch_dead() == (0 if holes is Holes.USELESS else 4)
+    assert not directory.has_space_to_free()
     for _ in range(2):  # and after a restart
         if holes is Holes.FREE:
             assert 0 < directory.reclaimable_bytes < 64 * KIB

@@ -52,8 +52,10 @@ def test_reads_of_a_removed_volume_finish_and_a_lost_file_is_not_found(shelf: Sh
     shelf.retire(3)
     shelf.close_retired()
     assert os.fstat(read.fd).st_size == 4096
+    assert shelf.has_retired()
     shelf.unpin(read)
     shelf.close_retired()
+    assert not shelf.has_retired()
     assert (read.fd, shelf.pin(3)) == (-1, None)
     shelf[5].path.unlink()
     assert shelf.pin(5) is None

@@ -18,6 +18,7 @@ from mys3d.cli.run.huge_pages import keep_collapsing
 from mys3d.cli.run.lifeline import cancel_when_stdin_closes
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.filesystem import modes
+from mys3d.runtime.ticks import AlignedClock
 
 
 def run_until_stopped(node: Callable[[], Awaitable[None]], *, until_stdin_closes: bool) -> None:
@@ -26,7 +27,7 @@ def run_until_stopped(node: Callable[[], Awaitable[None]], *, until_stdin_closes
     bound_heaps()
     _share_the_interpreter()
     with as_failures(OSError, ExceptionGroup, Failure, OutcomeUnknown, Rejected, Unavailable):
-        trio.run(_serve, node, until_stdin_closes)
+        trio.run(_serve, node, until_stdin_closes, clock=AlignedClock())
 
 
 def run_child(work: Callable[[], Awaitable[None]]) -> None:
