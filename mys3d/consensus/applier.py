@@ -88,6 +88,7 @@ class Applier:
     slice_seconds: float = limits.apply_slice_seconds
     longest_slice: float = 0.0
     _waiting: dict[trio.Event, int] = field(default_factory=dict)  # and the index that each waits for
+    _next: trio.lowlevel.ParkingLot = field(default_factory=trio.lowlevel.ParkingLot)
     _wake: trio.Event = field(default_factory=trio.Event)
 
     def wake(self) -> None:
@@ -144,6 +145,10 @@ class Applier:
             await event.wait()
         finally:
             del self._waiting[event]  # also when it gave up: a stalled node may not reach `index` for days
+
+    async def wait_for_next(self) -> None:
+        """Return once this node has applied a further entry."""
+        await self._next.park()
 
     def apply_slice(self) -> int:
         """Apply ready entries for about `slice_seconds`; return how many. Raises Unavailable: none, try again."""
@@ -210,6 +215,7 @@ class Applier:
     def wake_waiting(self) -> None:
         """Wake the tasks whose entry is applied now."""
         last_applied = self.raft.last_applied
+        self._next.unpark_all()
         for event, index in self._waiting.items():
             if index <= last_applied:
                 event.set()

@@ -11,7 +11,7 @@ were written, on an idle cluster for ever. Law: a list skips more than a few tho
 Measured: a page of 1,000 keys after 50,000 tombstones in memory takes 24 ms, and 1 ms three seconds after their flush.
 """
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
 import trio
@@ -104,9 +104,11 @@ class Compaction:
             self.raft.log.drop(floor)
 
 
-async def sweep(store: SnapshotStore, sync: Sync) -> None:
-    """Flush the rows in a thread when many were removed. Runs until cancelled."""
+async def sweep(store: SnapshotStore, sync: Sync, wait_for_entry: Callable[[], Awaitable[None]]) -> None:
+    """Flush the rows in a thread when many were removed, which only applied entries do. Runs until cancelled."""
     while True:
+        if store.listed_deletes_count <= limits.listed_deletes_max:
+            await wait_for_entry()
         await next_tick(limits.sweep_rows_seconds)
         if store.listed_deletes_count <= limits.listed_deletes_max:
             continue

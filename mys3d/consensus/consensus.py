@@ -110,7 +110,7 @@ class Consensus:
         self.applier.distrust = store.distrust
         self.read_index = ReadIndex(self.raft, clock)
         self.ticker.on_hang, self.ticker.is_quiet = self._on_hang, self._is_quiet
-        self.ticker.is_spinning_up = disk.is_spinning_up
+        self.ticker.is_spinning_up, self.ticker.is_store_damaged = disk.is_spinning_up, lambda: store.damage is not None
         self.snapshots = Snapshots(store, self.raft, clock, sync)
         self.installer = Installer(self.raft, store, machine, self.applier, self.proposer)
         self._threads = trio.CapacityLimiter(scan_threads_max)
@@ -178,7 +178,7 @@ class Consensus:
                 nursery.start_soon(self.installer.run, self._wire, self.ticker, self._sync)
                 nursery.start_soon(self.snapshots.expire)
                 nursery.start_soon(self.spilling.run, self._sync)
-                nursery.start_soon(compaction.sweep, self._store, self._sync)
+                nursery.start_soon(compaction.sweep, self._store, self._sync, self.applier.wait_for_next)
                 task_status.started()
         finally:
             self.proposer.close()

@@ -2,7 +2,7 @@
 
 A cycle is started by a frame, a proposal or an apply, or after 50 ms (200 ms when no task waits for one, 500 ms when
 the log has been unchanged for a while): deliver the inbox -> tick -> send the messages that promise nothing ->
-one journal sync in a thread -> send those that rely on it.
+one journal sync in a thread -> send those that rely on it. The only member of a cluster has no cycles without work.
 Law: only messages of barriers are handled while a sync runs, so our own entry is on disk before anything counts it;
 replication to the followers overlaps the sync. A leader sends heartbeats during a slow sync, and may hand over after.
 """
@@ -62,6 +62,7 @@ class Ticker:
     is_quiet: Callable[[], bool] = lambda: False  # no task waits for a cycle
     on_hang: Callable[[], None] = lambda: None  # called by each beat while no cycle begins
     is_spinning_up: Callable[[], bool] = lambda: False  # a disk of the journal: the others do not hold up a sync
+    is_store_damaged: Callable[[], bool] = lambda: False  # any thread may find that, and none of them begins a cycle
     cycles: int = 0
     frames_dropped: int = 0  # inbox full, unknown sender, or not a message
     longest_tick: float = 0.0
@@ -71,6 +72,7 @@ class Ticker:
     _hurry: trio.Event | None = None  # ends a long rest of `beat`; None: there is none
     _began_at: float = 0.0  # when the last cycle began
     _changed_at: float = math.inf  # when a cycle last had something to write, or a connection changed
+    _applied_index: int = 0  # when the last cycle began
     _is_idle: bool = False  # `beat` takes its longest rest
     _writing_since: float | None = None  # None: no sync is under way
     _spinning_at: float | None = None  # when a spin-up was last seen during that sync
@@ -86,6 +88,10 @@ class Ticker:
         """End a long rest of `beat`."""
         if self._hurry is not None:
             self._hurry.set()
+
+    def idle_seconds(self) -> float:
+        """For how long the log and the connections have been unchanged. 0 while there is something to do."""
+        return self.clock.monotonic() - self._changed_at if self._is_idle else 0.0
 
     def enqueue(self, node: NodeId, frame: bytes) -> None:
         """Put a frame from the wire, or OPENED or CLOSED, into the inbox."""
@@ -141,8 +147,8 @@ class Ticker:
             if now - self._began_at > hang_seconds:
                 self.on_hang()
             if since is None:
-                if not self._is_idle or self.raft.is_leader() or now >= self.raft.election_deadline:
-                    self._wake.set()  # heartbeats begin the cycles of an idle follower
+                if self._needs_cycle(now):
+                    self._wake.set()
                 continue
             if self.is_spinning_up():
                 self._spinning_at = now
@@ -151,6 +157,17 @@ class Ticker:
                 sent_at = now
                 self.raft.send_heartbeats()
                 self.raft.transport.flush_now()
+
+    def _needs_cycle(self, now: float) -> bool:
+        raft = self.raft
+        if not self._is_idle:
+            return True
+        if not raft.is_leader():
+            return now >= raft.election_deadline  # until then, heartbeats begin its cycles
+        return not self._is_only_member() or self._applied_index < raft.log.last_index or self.is_store_damaged()
+
+    def _is_only_member(self) -> bool:
+        return self.raft.is_leader() and not self.raft.voters and not self.raft.learners
 
     async def _rest(self) -> None:
         self._is_idle = False
@@ -165,6 +182,8 @@ class Ticker:
     def _has_nothing_to_send(self) -> bool:
         """True if the log has been unchanged for a while, and a leader's connected members have all of it."""
         raft = self.raft
+        if self._is_only_member():
+            return True
         if self.clock.monotonic() - self._changed_at < limits.raft_idle_after_seconds:
             return False
         last = raft.log.last_index
@@ -172,6 +191,8 @@ class Ticker:
 
     def _idle_until(self, now: float) -> float:
         """A follower wakes when its election timeout ends, so failover takes no longer than under load."""
+        if self._is_only_member():
+            return tick_after(now, limits.store_damage_look_seconds)
         tick = tick_after(now, limits.raft_idle_seconds)
         if self.raft.is_leader():
             return tick
@@ -189,7 +210,7 @@ class Ticker:
     def begin(self) -> Work | None:
         """The first half of a cycle. Returns what must be written before `finish`, None when nothing."""
         started = self._began_at = self.clock.monotonic()
-        self.raft.spares_replies = self._is_idle
+        self.raft.spares_replies, self._applied_index = self._is_idle, self.raft.last_applied
         self._deliver()
         self.raft.hand_over_when_slow()  # now that the acknowledgements of the slow sync are in
         self.raft.hand_over_when_witness()

@@ -161,6 +161,11 @@ class Rows:
 
     def __init__(self):
         self.listed_deletes_count, self.flushes, self.is_full = 0, [], False
+        self.applied = trio.lowlevel.ParkingLot()
+
+    def remove(self, count):
+        self.listed_deletes_count += count
+        self.applied.unpark_all()
 
     def flush(self):
         self.flushes.append(trio.current_time())
@@ -175,11 +180,11 @@ async def on_the_loop(work):
 
 async def test_rows_are_flushed_once_when_many_were_removed(nursery, autojump_clock):
     rows = Rows()
-    nursery.start_soon(sweep, rows, on_the_loop)
-    rows.listed_deletes_count = limits.listed_deletes_max
+    nursery.start_soon(sweep, rows, on_the_loop, rows.applied.park)
+    rows.remove(limits.listed_deletes_max)
     await trio.sleep(10 * limits.sweep_rows_seconds)
     assert rows.flushes == []
-    rows.listed_deletes_count += 1
+    rows.remove(1)
     await trio.sleep(10 * limits.sweep_rows_seconds)
     assert len(rows.flushes) == 1
 
@@ -187,9 +192,20 @@ async def test_rows_are_flushed_once_when_many_were_removed(nursery, autojump_cl
 async def test_a_full_disk_is_tried_again(nursery, autojump_clock):
     rows = Rows()
     rows.is_full, rows.listed_deletes_count = True, limits.listed_deletes_max + 1
-    nursery.start_soon(sweep, rows, on_the_loop)
+    nursery.start_soon(sweep, rows, on_the_loop, rows.applied.park)
     await trio.sleep(10 * limits.sweep_rows_seconds)
     assert 2 <= len(rows.flushes) < 10
     rows.is_full = False
     await trio.sleep(10 * limits.sweep_rows_seconds)
     assert rows.listed_deletes_count == 0
+
+
+async def test_an_entry_that_removes_many_rows_wakes_the_sweep_of_an_idle_node(cluster, builders, autojump_clock):
+    node = await cluster.start(builders.nodes[0], initial=builders.nodes[:1])
+    await trio.sleep(60)
+    rows = cluster.rows[node.node]
+    await node.propose(builders.bucket("next"))
+    rows.listed_deletes_count = limits.listed_deletes_max + 1
+    assert rows.flushed < len(rows.history)
+    await trio.sleep(1.1 * limits.sweep_rows_seconds)
+    assert rows.flushed == len(rows.history)

@@ -1,5 +1,7 @@
 """The order of a cycle."""
 
+from types import SimpleNamespace
+
 import pytest
 import trio
 
@@ -7,8 +9,10 @@ from mys3d import limits
 from mys3d.consensus import messages
 from mys3d.consensus.anatomy import election_seconds_max
 from mys3d.consensus.messages import AppendEntries
+from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.consensus.ticker import CLOSED, Ticker, busy_seconds, quiet_seconds
 from mys3d.consensus.transport import RaftTransport
+from mys3d.errors import Unavailable
 
 A, B, C, D = (letter * 32 for letter in "abcd")
 
@@ -201,7 +205,7 @@ class Beaten:
     def __init__(self):
         self.is_quiet, self.times = True, []
         self.ticker = Ticker(
-            raft=None,
+            raft=SimpleNamespace(is_leader=lambda: False),
             clock=self,
             sync=None,
             after_tick=lambda: None,
@@ -288,3 +292,60 @@ async def test_an_idle_leader_that_falls_silent_is_replaced_as_soon_as_a_busy_on
     began, others = trio.current_time(), [node for node in cluster.nodes.values() if node is not leader]
     await cluster.until(lambda: any(node.status().is_leader for node in others))
     assert trio.current_time() - began <= election_seconds_max + 2 * busy_seconds
+
+
+async def idle_single_node(cluster, builders):
+    node = await cluster.start(builders.nodes[0], initial=builders.nodes[:1])
+    await cluster.leader()
+    await trio.sleep(60.3)
+    return node
+
+
+async def test_the_only_member_has_no_cycles_until_it_gets_a_proposal(cluster, builders, autojump_clock):
+    node = await idle_single_node(cluster, builders)
+    cycles = node.ticker.cycles
+    await trio.sleep(600)
+    await node.barrier()
+    assert node.ticker.cycles == cycles
+    began = trio.current_time()
+    await node.propose(builders.bucket("next"))
+    assert trio.current_time() - began < busy_seconds
+
+
+async def test_the_only_member_trims_its_log_after_the_last_entry_was_applied(cluster, builders, autojump_clock):
+    node = await idle_single_node(cluster, builders)
+    looked_after = []
+    node.compaction.before_trim, node.compaction.keep_entries = looked_after.append, 0
+    applied = await node.propose(builders.bucket("next"))
+    await trio.sleep(2 * limits.store_damage_look_seconds)
+    assert looked_after[-1] == node.raft.log.first_index == applied.index
+
+
+async def test_the_only_member_notices_damage_that_a_read_has_found(cluster, builders, autojump_clock):
+    with pytest.RaisesGroup(pytest.RaisesExc(StoreDamaged, match="rot"), flatten_subgroups=True):
+        async with trio.open_nursery() as nursery:
+            own = type(cluster)(nursery)
+            node = await idle_single_node(own, builders)
+            own.rows[node.node].damage = Unavailable("rot")
+            await trio.sleep(1.1 * limits.store_damage_look_seconds)
+            nursery.cancel_scope.cancel()
+
+
+async def test_the_only_member_sends_heartbeats_as_soon_as_another_joins(cluster, builders, autojump_clock):
+    leader, both = await idle_single_node(cluster, builders), builders.nodes[:2]
+    joiner = await cluster.start(both[1], members=both)
+    leader.set_members(both)
+    await cluster.until(lambda: leader.caught_up(both[1]), seconds=1)
+    await leader.set_voter(both[1], True)
+    term = leader.status().term
+    await trio.sleep(60)
+    assert (joiner.status().leader, joiner.status().term) == (leader.node, term)
+
+
+async def test_a_cluster_counts_as_idle_only_until_its_next_proposal(cluster, builders, autojump_clock):
+    leader = await idle_leader(cluster, builders)
+    await trio.sleep(limits.idle_ping_after_seconds)
+    assert all(node.ticker.idle_seconds() >= limits.idle_ping_after_seconds for node in cluster.nodes.values())
+    await leader.propose(builders.bucket("next"))
+    await cluster.agree()
+    assert [node.ticker.idle_seconds() for node in cluster.nodes.values()] == [0, 0, 0]
