@@ -11,7 +11,7 @@ Source: Prometheus, "Metric and label naming".
 """
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -197,6 +197,7 @@ class Pace:
     """
 
     requested_bytes: int = 0  # of blobs, to and from other nodes for requests: repair yields to these
+    on_doubt: Callable[[], None] = lambda: None  # called when a peer is added to `doubted`
     _speeds: dict[str, tuple[float, float]] = field(default_factory=dict)  # bytes a second, and until when that counts
     _percentiles: dict[str, float] = field(default_factory=dict)
     _misses: dict[str, int] = field(default_factory=dict)
@@ -235,7 +236,9 @@ class Pace:
 
     def refused(self, peer: str) -> None:
         """Note a push that was refused: the peer may be full."""
-        self._doubted.setdefault(peer, False)
+        if peer not in self._doubted:
+            self._doubted[peer] = False
+            self.on_doubt()
 
     def doubted(self) -> tuple[str, ...]:
         """The peers that refused a push and were not found writable since."""

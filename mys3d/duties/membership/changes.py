@@ -47,6 +47,7 @@ from mys3d.registry.commands import (
     UpdateMember,
 )
 from mys3d.registry.members import REPLACED_CHANGES
+from mys3d.runtime.ticks import until_tick
 
 log = structlog.get_logger("mys3d.engine")
 
@@ -181,6 +182,8 @@ class Membership:
         self._removed_since: dict[NodeId, float] = {}  # likewise
         self._begun_at: tuple[int, float] = (0, 0.0)  # epoch, and the trio time at which it was first seen here
         self._is_settled = False  # at the last look no member came or went
+        self._is_only_member = False  # at the last look
+        self._idle_state: object = None  # the last `_state` that needed no step
         self._reporting: tuple[Epoch, trio.CancelScope] | None = None  # None: this node checks no homes at present
         self._is_fetching = False  # it waits for blobs before it reports
         self.was_asked_to_leave = False  # according to the last row that this node had
@@ -193,8 +196,10 @@ class Membership:
         self.duties: Final = (growth, self._homes, self._absences.duty)
 
     def _rest_seconds(self) -> float:
-        """A tick while members join or leave; else until such a command is applied."""
-        return limits.membership_rest_seconds if self._is_settled else limits.membership_tick_seconds
+        """A tick while members join or leave. A single node has no peers to watch, and a join wakes it."""
+        if not self._is_settled:
+            return limits.membership_tick_seconds
+        return limits.idle_duty_seconds if self._is_only_member else until_tick(limits.membership_rest_seconds)
 
     async def _grow(self) -> None:
         """Take the next step that the applied state requires. Both duties share one timer, because a wake-up costs more
@@ -209,14 +214,31 @@ class Membership:
             self._silent_since.clear()
             self._removed_since.clear()
         cluster = self._look(late) if is_leader else None
-        step = next_step(cluster) if cluster is not None else None
+        step = self._next_step(cluster) if cluster is not None else None
         self._is_settled = step is None and layout is not None and _is_settled(layout, cluster)
+        self._is_only_member = cluster is not None and len(cluster.members) == len(cluster.voters) == 1
         if cluster is not None and _activates_first_release(cluster, step):
             await self._ports.registry.barrier()  # a former leader must not undo a removal: see _level_of_removed
             cluster = self._look(late)
             step = next_step(cluster) if cluster is not None else None
         if step is not None:
             await self._do(step)
+
+    def _next_step(self, cluster: Cluster) -> Step | None:
+        """As `next_step`, which reads all partitions several times, but not again while its answer cannot change."""
+        state = self._state(cluster)
+        if state is not None and state == self._idle_state:
+            return None
+        step = next_step(cluster)
+        self._idle_state = state if step is None else None
+        return step
+
+    def _state(self, cluster: Cluster) -> object:
+        """All that the next step depends on. None: it also depends on the time, because a member is away or moves."""
+        if not _is_settled(cluster.layout, cluster) or not all(cluster.is_up(each.id) for each in cluster.members):
+            return None
+        followers = [(cluster.caught_up(each.id), cluster.incarnation(each.id)) for each in cluster.members]
+        return self._ports.registry.status().applied_index, followers
 
     async def _see_to_leaving(self, layout: Layout) -> None:
         """The steps of leaving that only this node can take: give up its vote as one of two voters, and log that it is
@@ -227,9 +249,9 @@ class Membership:
         if own is None:
             return
         self.was_asked_to_leave = own.intent is Intent.LEAVE
-        if _is_needed(layout, plan, own.id):
-            return
         if own.is_staying() and not (own.is_witness and is_spare_witness(own, queries.members(view))):
+            return
+        if _is_needed(layout, plan, own.id):
             return
         if len(voters) == 2 and own.id in voters and self._ports.registry.status().leader not in (None, own.id):
             self._ports.registry.renounce()

@@ -16,7 +16,12 @@ def full_nodes(ports: Ports) -> Duty:
         for node in ports.pace.doubted():
             await _ask(ports, NodeId(node))
 
-    return Duty(ports, "room", look, limits.room_watch_seconds, slows_down=True)
+    def rest_seconds() -> float:
+        return limits.room_watch_seconds if ports.pace.doubted() else limits.idle_duty_seconds
+
+    duty = Duty(ports, "room", look, rest_seconds, pace_seconds=limits.room_watch_seconds, slows_down=True)
+    ports.pace.on_doubt = duty.wake
+    return duty
 
 
 async def _ask(ports: Ports, node: NodeId) -> None:

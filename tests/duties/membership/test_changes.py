@@ -27,7 +27,7 @@ from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings, ReleaseLayout, RemoveMember, SealLayout, UpdateMember
 from mys3d.registry.levels import level_of
 from tests.coding import directory_id, rotating
-from tests.grid import put_object
+from tests.grid import add_node, join, put_object
 
 ONE, TWO, THREE = (NodeId(digit * 32) for digit in "123")
 
@@ -332,3 +332,38 @@ async def test_a_settled_cluster_is_checked_once_a_second_and_at_once_when_a_mem
     assert [round(time / limits.membership_tick_seconds) for time in after] == [0, 1, 2]
     await trio.sleep(60.0)
     assert grid.ids[3] not in {member.id for member in queries.members(registry.view())}
+
+
+async def test_the_next_step_is_not_computed_again_until_the_cluster_changes(
+    make_grid: Callable[..., Awaitable[Any]], nursery: trio.Nursery, autojump_clock: MockClock, monkeypatch: Any
+) -> None:
+    grid = await make_grid(3, grown=False)
+    await start_all(grid, nursery)
+    await trio.sleep(60.0)
+    asked = list[Cluster]()
+    monkeypatch.setattr(changes, "next_step", asked.append)
+    await trio.sleep(60.0)
+    assert asked == []
+    await grid[0].ports.registry.propose(ChangeSettings(dead_after_ms=60_000))
+    await trio.sleep(60.0)
+    assert len(asked) == 1
+    grid.network.partition(grid.ids[2])
+    await trio.sleep(3.1 * limits.membership_rest_seconds)
+    assert len(asked) >= 4  # how long it has been silent counts from now on
+
+
+async def test_a_single_node_sleeps_until_another_joins(
+    make_grid: Callable[..., Awaitable[Any]], nursery: trio.Nursery, autojump_clock: MockClock, monkeypatch: Any
+) -> None:
+    grid = await make_grid(1)
+    await start_all(grid, nursery)
+    await trio.sleep(1.5 * limits.idle_duty_seconds)
+    registry, times = grid[0].ports.registry, set[float]()
+    incarnation_of = registry.incarnation_of
+    monkeypatch.setattr(registry, "incarnation_of", lambda node: times.add(trio.current_time()) or incarnation_of(node))
+    await trio.sleep(limits.idle_duty_seconds / 4)
+    assert not times
+    add_node(grid, 1)
+    await join(grid, 1, is_active=False)
+    await trio.sleep(2.5 * limits.membership_tick_seconds)
+    assert times

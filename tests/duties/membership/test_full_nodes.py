@@ -51,6 +51,20 @@ async def test_a_full_home_is_passed_over_until_it_has_room(
     assert 2 in await push(grid, *blob_with_home(grid, 2, 200))
 
 
+async def test_a_refusal_wakes_the_duty_that_has_slept(
+    make_grid: MakeGrid, nursery: trio.Nursery, autojump_clock: MockClock
+) -> None:
+    grid = await make_grid(4)
+    duty = full_nodes(grid[0].ports)
+    nursery.start_soon(duty.run)
+    await trio.sleep(limits.idle_duty_seconds / 2)
+    assert duty.work.looked_at == 0
+    grid[2].blobs.refusal = "the disk is full"
+    await push(grid, *blob_with_home(grid, 2))
+    await trio.sleep(limits.room_watch_seconds)
+    assert grid[0].ports.pace.is_full(grid.ids[2])
+
+
 async def test_a_home_marked_full_is_tried_when_no_other_node_is_left(
     make_grid: MakeGrid, autojump_clock: MockClock
 ) -> None:
