@@ -29,10 +29,10 @@ from mys3d.messages import Message
 from mys3d.model.audit import REFUSED_KEY, Answer, Question
 from mys3d.model.names import Instant, UserId
 from mys3d.model.shares import shed
-from mys3d.ports import Clock, Event, ObjectRegistry
+from mys3d.ports import Clock, Event, ObjectRegistry, Registry
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
-from mys3d.runtime.ticks import tick_after
+from mys3d.registry.commands import ChangeSettings
 
 log = structlog.get_logger("mys3d.audit")
 
@@ -156,9 +156,10 @@ class AuditLog(_Choice):
         self._is_failing = False
         self._news = trio.Event()
 
-    def wake(self) -> None:
-        """There are lines to write, or the settings have changed."""
-        self._news.set()
+    def follow(self, registry: Registry) -> None:
+        """Have `run` read the settings again whenever they may have changed."""
+        registry.subscribe(lambda _: self._news.set(), (ChangeSettings,))
+        registry.on_replaced(lambda: self._news.set())  # `run` replaces the event
 
     def add(self, owner: Owner, lines: Sequence[bytes]) -> None:
         """Keep the lines that a gateway has made of one event."""
@@ -170,6 +171,7 @@ class AuditLog(_Choice):
             owner = (*owner[:-1], REFUSALS)
             is_named = owner in self._left_out or len(self._left_out) < limits.audit_strangers_max
             self._left_out[owner if is_named else NOBODY] += count
+            self._news.set()
 
     def _keep(self, owner: Owner, at: Instant, event: Event) -> None:
         weight = _EVENT_BYTES + len(event.key) + len(event.bucket) + len(event.message)
@@ -206,8 +208,7 @@ class AuditLog(_Choice):
                     await trio.sleep(limits.audit_write_seconds)
                 else:
                     self._news = trio.Event()
-                    with trio.move_on_at(tick_after(trio.current_time(), limits.audit_idle_seconds)):
-                        await self._news.wait()
+                    await self._news.wait()
         finally:
             with trio.CancelScope(shield=True):
                 await self._write()

@@ -153,7 +153,7 @@ class Depot:
         self.is_probed = True
         try:
             with contextlib.suppress(Unavailable):  # it was closed, or hangs
-                await self._in_thread(self._calls.run, self.directory.probe, reads, is_read=True)
+                await self._in_thread(self._calls.run, self.directory.probe, reads, is_read=True, is_probe=True)
         finally:
             self.is_probed = False
 
@@ -496,6 +496,7 @@ class Depot:
         function: Callable[[Unpack[Args]], T],
         *args: *Args,
         is_read: bool = False,
+        is_probe: bool = False,
         seconds: float = math.inf,
         limiter: trio.CapacityLimiter | None = None,
     ) -> T:
@@ -507,9 +508,9 @@ class Depot:
         with self._in_use(), trio.move_on_after(seconds) as scope:
             if self.offline is not None and self.is_stalled():
                 raise Unavailable(self.offline)
-            scope.shield = not is_read
-            self._waits[scope] = None
-            work = partial(self._spindle.call, function, *args) if is_read else partial(function, *args)
+            scope.shield, self._waits[scope] = not is_read, None
+            timed = self._spindle.probe if is_probe else self._spindle.call
+            work = partial(timed, function, *args) if is_read else partial(function, *args)
             try:
                 return await trio.to_thread.run_sync(work, limiter=limiter or self._threads, abandon_on_cancel=True)
             except OSError as error:
@@ -535,7 +536,7 @@ class Depot:
         """Free the space of large forgotten blobs, where the file system can."""
         try:
             async with self._freeing:
-                if self.directory.offline is None:
+                if self.directory.offline is None and self.directory.has_space_to_free():
                     await self._in_thread(self.directory.punch_dead)
         except IndexLost as error:
             self.directory.lose_index(error)

@@ -45,10 +45,25 @@ class Spindle:
         self._now: Final = spindles.monotonic
         self._synced_at = -math.inf
         self._calls: Final = CallTimer(spindles.monotonic)
-        self.call: Final = self._calls.run  # runs a function that may wait for this disk
+        self.probe: Final = self._calls.run  # as `call`, for a periodic check that wakes no `Spindles.on_next_call`
         self._waking: Final = threading.Lock()
         self._woken = threading.Event()
         self._woken.set()
+
+    def call(self, function: Callable[[Unpack[Args]], T], *args: *Args) -> T:
+        """Run a function that may wait for this disk."""
+        return self._calls.run(self._notify_and_run, function, *args)
+
+    def _notify_and_run(self, function: Callable[[Unpack[Args]], T], *args: *Args) -> T:
+        """The call is registered by now, so whoever sets a listener later finds it with `has_calls`."""
+        if self.can_sleep and (listener := self._spindles.on_next_call) is not None:
+            self._spindles.on_next_call = None
+            listener()
+        return function(*args)
+
+    def has_calls(self) -> bool:
+        """True while a call runs, if this disk can sleep."""
+        return self.can_sleep and self._calls.is_busy()
 
     def sync(self, function: Callable[[Unpack[Args]], T], *args: *Args) -> T:
         """As `call`, for a function that writes to the medium."""
@@ -108,6 +123,7 @@ class Spindles:
         self.can_sleep: Final = can_sleep
         self.monotonic: Final = monotonic
         self.touch: Final = touch
+        self.on_next_call: Callable[[], None] | None = None  # called once, by the next call to a disk that can sleep
         self._each: Final[dict[Path, Spindle]] = {}
 
     def of(self, folder: Path) -> Spindle:
@@ -116,6 +132,9 @@ class Spindles:
     def spin_up_seconds(self) -> float:
         """The longest time for which a call has been waiting for a spin-up."""
         return max((each.spin_up_seconds() for each in list(self._each.values())), default=0.0)
+
+    def has_calls(self) -> bool:
+        return any(each.has_calls() for each in list(self._each.values()))
 
     def begin_waking(self, folders: Iterable[Path]) -> None:
         for folder in folders:

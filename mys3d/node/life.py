@@ -51,7 +51,7 @@ from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
 from mys3d.duties.buckets.trash import emptying_trash
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.duties.clock import Timekeeping
-from mys3d.duties.duty import Duty, on_commands, run_duties
+from mys3d.duties.duty import Duty, run_duties
 from mys3d.duties.erasure.conversion import Conversion
 from mys3d.duties.erasure.planner import ShardPlanning
 from mys3d.duties.events.delivery import Events
@@ -132,7 +132,6 @@ from mys3d.peers.network import PeerNetwork
 from mys3d.ports import Mirrors, Ports
 from mys3d.ports.downloads import Downloads
 from mys3d.registry import queries
-from mys3d.registry.commands import ChangeSettings
 from mys3d.runtime.buffers import Buffers
 from mys3d.web import admin_keys, in_flight
 from mys3d.web.admin_guard import Guard
@@ -194,7 +193,7 @@ class Node:
         # Ports
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
         bare = replace(bare, shards=blobs.shards, order=blobs.order, downloads=Downloads(buffers=self.buffers))
-        blobs.is_quiet = self.network.is_quiet = Quiet(bare)
+        blobs.is_quiet, self.network.is_quiet = Quiet(bare), self._may_ping_less
         bare = replace(bare, is_quiet=blobs.is_quiet)
         self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
@@ -203,7 +202,7 @@ class Node:
         self.backups = BackupProcesses(self._directories, self._may_back_up)
         bare = replace(bare, carrier=self.carried, mirrors=self._mirrors, backups=self.backups)
         self.missing = MissingCopies(bare)
-        on_commands(self.consensus, (ChangeSettings,), self.audit.wake)
+        self.audit.follow(self.consensus)
         self.http = HttpClient()
         vault = Vault(identity.cluster_key)
         if config.kms is not None:
@@ -244,6 +243,9 @@ class Node:
             life=life,
             log_keep_entries=self.config.log_keep_entries,
         )
+
+    def _may_ping_less(self) -> bool:
+        return self.consensus.ticker.idle_seconds() >= limits.idle_ping_after_seconds or self.blobs.is_quiet()
 
     def _make_collectors(self) -> None:
         """Make what frees the space of deleted blobs."""

@@ -9,7 +9,7 @@ Source: docs/decisions/0119-sleeping-disks.md.
 import math
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +19,7 @@ import trio
 from mys3d import limits
 from mys3d.filesystem.spindles import Spindles
 from mys3d.runtime.spin_ups import Rotation, spin_ups
-from mys3d.runtime.ticks import next_tick
+from mys3d.runtime.ticks import next_tick, until_tick
 
 log = structlog.get_logger("mys3d.node")
 
@@ -44,6 +44,7 @@ class Waking:
         self._registry: Final = registry
         self._checked_at = -math.inf
         self._preparing: Final = trio.Lock()
+        self._called: Final = trio.lowlevel.ParkingLot()
 
     @contextmanager
     def _registered(self) -> Iterator[None]:
@@ -59,7 +60,8 @@ class Waking:
         with self._registered():
             task_status.started()
             while True:
-                await next_tick(limits.spin_up_look_seconds)
+                if longest_seconds or await self._wait_for_call():
+                    await next_tick(limits.spin_up_look_seconds)
                 seconds = self._spindles.spin_up_seconds()
                 if seconds >= limits.spin_up_notice_seconds:
                     spin_ups().note_spin_up(self._node)
@@ -69,6 +71,21 @@ class Waking:
                 elif longest_seconds:
                     log.info("disks.spin_up_waited", seconds=round(longest_seconds))
                     longest_seconds = 0.0
+
+    async def _wait_for_call(self) -> bool:
+        """Return True once a disk that can sleep is in use, and False when the last probes have had their time."""
+        token, called = trio.lowlevel.current_trio_token(), self._called
+
+        def wake() -> None:
+            with suppress(trio.RunFinishedError):
+                token.run_sync_soon(called.unpark_all)
+
+        self._spindles.on_next_call = wake
+        if self._spindles.has_calls():
+            return True
+        with trio.move_on_after(until_tick(limits.disk_probe_seconds)) as timeout:
+            await called.park()
+        return not timeout.cancelled_caught
 
     def is_spinning_up(self) -> bool:
         return self._spindles.spin_up_seconds() >= limits.spin_up_notice_seconds

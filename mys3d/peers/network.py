@@ -77,6 +77,7 @@ class PeerNetwork:
         self._hints: tuple[str, ...] = ()
         self._knows_all = False  # the registry has caught up
         self._nursery: trio.Nursery | None = None  # None: not running
+        self._linked: Final = trio.lowlevel.ParkingLot()  # `_sweep` waits here while no other node is known
 
     async def run(self, *, task_status: trio.TaskStatus[int] = trio.TASK_STATUS_IGNORED) -> None:
         """Listen, then dial. Reports the bound port as started. Raises OSError if the port cannot be bound."""
@@ -322,6 +323,7 @@ class PeerNetwork:
                     self._me, node, places, self._trust, self._listener, self._dice, self._bulk
                 )
                 self._nursery.start_soon(link.run)
+                self._linked.unpark_all()
             elif known.places.follow(address):
                 known.suggest(address)
 
@@ -329,6 +331,8 @@ class PeerNetwork:
         """Check the deadlines of calls and send pings, for all lanes."""
         ping_at = quiet_ping_at = 0.0
         while True:
+            if not self._links and not self._relay.is_receiving():  # without a link, no connection is accepted
+                await self._linked.park()
             await next_tick(limits.peer_sweep_seconds)
             now = trio.current_time()
             is_urgent, rotation = bool(self._links) and spin_ups().is_own(), None

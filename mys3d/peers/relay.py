@@ -141,6 +141,9 @@ class Relay:
         since = trio.current_time() - limits.peer_silence_seconds
         return (Digest(each.digest) for each in self._arrivals.values() if each.digest and each.heard_at > since)
 
+    def is_receiving(self) -> bool:
+        return bool(self._arrivals)
+
     def sweep(self, now: float) -> None:
         """Drop the blobs whose sender has stopped."""
         for key, arrival in list(self._arrivals.items()):

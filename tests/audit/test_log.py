@@ -11,7 +11,7 @@ from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
 from mys3d.audit import trail
-from mys3d.audit.log import AuditLog, ForwardedAudit
+from mys3d.audit.log import NOBODY, AuditLog, ForwardedAudit
 from mys3d.config.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import require_mounted
@@ -23,6 +23,7 @@ from mys3d.policy.facts import Principal
 from mys3d.ports import ADMIN, Event, Registry
 from mys3d.registry.commands import ChangeSettings, CreateUser
 from tests.grid import make_grid  # noqa: F401 # a fixture
+from tests.harness.waiting import until
 from tests.policy.test_decide import bucket_of
 from tests.world import FakeClock
 
@@ -90,6 +91,33 @@ async def test_reads_have_lines_when_that_is_set(
     await wait_all_tasks_blocked()
     audit.note(event("GET", 200))
     assert len(await lines(audit)) == 1
+    nursery.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize("is_snapshot", [False, True])
+async def test_an_idle_log_follows_its_setting(
+    audit: AuditLog, registry: Registry, nursery: Any, monkeypatch: pytest.MonkeyPatch, is_snapshot: bool
+) -> None:
+    on_snapshot: list[Any] = []
+    monkeypatch.setattr(registry, "on_replaced", on_snapshot.append)
+    if is_snapshot:  # it brings rows, and no entries
+        monkeypatch.setattr(registry, "subscribe", lambda *_: None)
+    audit.follow(registry)
+    nursery.start_soon(audit.run)
+    await wait_all_tasks_blocked()
+    await registry.propose(ChangeSettings(audit_reads=AuditReads.ON))
+    if is_snapshot:
+        on_snapshot[0]()
+    await wait_all_tasks_blocked()
+    assert audit.has_reads
+    nursery.cancel_scope.cancel()
+
+
+async def test_an_idle_log_notes_lines_that_were_left_out(audit: AuditLog, nursery: Any, tmp_path: Path) -> None:
+    nursery.start_soon(audit.run)
+    await wait_all_tasks_blocked()
+    audit.leave_out(NOBODY, 7)
+    await until(lambda: any(path.is_file() and path.stat().st_size for path in (tmp_path / "audit").rglob("*")))
     nursery.cancel_scope.cancel()
 
 

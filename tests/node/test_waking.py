@@ -15,8 +15,12 @@ from tests.blobs.machine import until
 from tests.spinning import Bay
 
 
-async def test_a_call_that_waits_for_one_disk_wakes_all_and_is_reported(tmp_path, nursery, monkeypatch):
+@pytest.mark.parametrize(("kind", "probe_seconds"), [("call", 3600.0), ("probe", 0.01)])
+async def test_a_call_that_waits_for_one_disk_wakes_all_and_is_reported(
+    tmp_path, nursery, monkeypatch, kind, probe_seconds
+):
     monkeypatch.setattr(limits, "spin_up_look_seconds", 0.01)
+    monkeypatch.setattr(limits, "disk_probe_seconds", probe_seconds)
     bay, folders, entered = Bay(), [tmp_path / name for name in ("a", "b", "ssd")], threading.Event()
     await nursery.start(Waking("n1", bay.spindles, lambda: folders, list).run)
     assert spin_ups().own() is Rotation.RESTING and not spin_ups().is_any()
@@ -25,7 +29,7 @@ async def test_a_call_that_waits_for_one_disk_wakes_all_and_is_reported(tmp_path
         entered.set()
         bay.awake.wait(60)
 
-    nursery.start_soon(trio.to_thread.run_sync, bay.spindles.of(folders[0]).call, read)
+    nursery.start_soon(trio.to_thread.run_sync, getattr(bay.spindles.of(folders[0]), kind), read)
     await until(entered.is_set)
     bay.now += limits.spin_up_others_seconds
     await until(lambda: len(bay.touched) == 2)
@@ -33,6 +37,18 @@ async def test_a_call_that_waits_for_one_disk_wakes_all_and_is_reported(tmp_path
     bay.awake.set()
     await until(lambda: spin_ups().own() is Rotation.AWAKE)
     assert sorted(bay.touched) == folders[:2]
+
+
+async def test_a_call_that_began_before_the_watch_is_noticed(tmp_path, nursery, monkeypatch):
+    monkeypatch.setattr(limits, "spin_up_look_seconds", 0.01)
+    monkeypatch.setattr(limits, "disk_probe_seconds", 3600.0)
+    bay = Bay()
+    nursery.start_soon(trio.to_thread.run_sync, bay.spindles.of(tmp_path / "a").call, bay.awake.wait, 60)
+    await until(bay.spindles.has_calls)
+    bay.now += limits.spin_up_notice_seconds
+    await nursery.start(Waking("n1", bay.spindles, list, list).run)
+    await until(lambda: spin_ups().is_at("n1"))
+    bay.awake.set()
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 import trio
+from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
 from mys3d.errors import Unavailable
@@ -143,3 +144,13 @@ async def test_a_peer_hears_that_a_disk_spins_up_although_pings_are_rare(cluster
     spin_ups().sources.append(SimpleNamespace(is_spinning_up=lambda: True, rotation=lambda: Rotation.SPINNING_UP))
     await room.until(lambda: spin_ups().of_peer(room.A) is Rotation.SPINNING_UP)
     assert spin_ups().excuses(1)
+
+
+async def test_a_node_that_was_alone_pings_its_first_peer(cluster, room, monkeypatch):
+    monkeypatch.setattr(limits, "peer_sweep_seconds", 0.01)
+    monkeypatch.setattr(limits, "peer_ping_seconds", 0.01)
+    one = await cluster.start(room.A)
+    await wait_all_tasks_blocked()
+    await cluster.start(room.B)
+    one.set_members([cluster.member(room.B)])
+    await room.until(lambda: one.round_trip_seconds(room.B) is not None)

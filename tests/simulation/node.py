@@ -100,7 +100,7 @@ class SilentAudit(NoAudit):
     def leave_out(self, *_: object) -> None:
         """Nor counted."""
 
-    def wake(self) -> None:
+    def follow(self, *_: object) -> None:
         """Nothing is written."""
 
     async def run(self) -> None:

@@ -39,11 +39,10 @@ from mys3d.registry import queries
 from mys3d.runtime.backoff import next_delay
 from mys3d.runtime.meters import Counter, Gauge
 from mys3d.runtime.spin_ups import spin_ups
-from mys3d.runtime.ticks import next_tick
 from mys3d.web.forwarded import Proxies
 from mys3d.web.front_config import App, FrontConfig
 from mys3d.web.head import Head
-from mys3d.web.s3_front import DURATION, IN_FLIGHT
+from mys3d.web.s3_front import IN_FLIGHT
 
 log = structlog.get_logger("mys3d.gateway")
 
@@ -80,10 +79,14 @@ class Pool:
         self._pause_seconds, self._paused_until = limits.gateway_pause_seconds, 0.0
         self._has_budget = False
         self._tick: Final = trio.lowlevel.ParkingLot()
+        self._next_request: trio.Event | None = None  # None: `run` does not wait for one
 
     # --- front_config.Lender
 
     def wants(self, connection: object, head: Head | None, peer: str) -> bool:
+        if self._next_request is not None:
+            self._next_request.set()
+            return False
         if head is None:
             return self._roomiest() is not None
         if connection in self._active and self._roomiest() is None:
@@ -143,18 +146,12 @@ class Pool:
 
     async def _await_requests(self, meter: machine.LoadMeter) -> None:
         """Return after one look's time with requests. Without any, measuring would be much of the node's load."""
-
-        def served_seconds() -> float:
-            return sum(row[-1] for row in DURATION.series.values())
-
-        before, has_waited = served_seconds(), False
-        await trio.sleep(limits.gateway_look_seconds)
-        while served_seconds() == before and not IN_FLIGHT.series[()]:
-            has_waited = True
-            await next_tick(limits.gateway_look_seconds)
-        if has_waited:
+        if not IN_FLIGHT.series[()]:
+            self._next_request, self.is_attentive = trio.Event(), True  # so that `wants` is called
+            await self._next_request.wait()
+            self._next_request, self.is_attentive = None, False
             meter.take()
-            await trio.sleep(limits.gateway_look_seconds)
+        await trio.sleep(limits.gateway_look_seconds)
 
     def _roomiest(self) -> _Child | None:
         """Half of the places stay with connections that the node can close when it is full."""

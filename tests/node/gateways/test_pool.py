@@ -6,12 +6,16 @@ import select
 import signal
 import socket
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+import trio
 from botocore.exceptions import ClientError
 
 from mys3d import limits
-from tests.harness.waiting import eventually
+from mys3d.node.gateways import pool
+from mys3d.node.gateways.calls import Load
+from tests.harness.waiting import eventually, until
 from tests.node.gateways.running import KEYS, Running, rest_of, running
 from tests.system.conftest import run_mys3d
 
@@ -115,3 +119,25 @@ def test_each_of_several_gateways_sees_what_the_others_wrote(tmp_path: Path, has
                         reader.get_object(**place)
         assert [sockets_count(pid) > count for pid, count in before.items()] == [True] * 3
         assert node.metric("mys3d_gateway_failures_total") == 0
+
+
+async def test_a_pool_without_gateways_measures_the_load_only_after_a_request(nursery, autojump_clock, monkeypatch):
+    measured_at = []
+    meter = SimpleNamespace(take=lambda: measured_at.append(trio.current_time()) or Load())
+    monkeypatch.setattr(pool.machine, "LoadMeter", lambda: meter)
+    autojump_clock.autojump_threshold = 0.02  # it begins with a call in a thread
+    monkeypatch.setattr(pool, "_software", str)
+    config = SimpleNamespace(domains=(), websites=(), proxies=(), gateways=None)
+    registry = SimpleNamespace(on_replaced=lambda listener: None)
+    parts = SimpleNamespace(ports=SimpleNamespace(registry=registry), services=SimpleNamespace(budget=None))
+    lender = pool.Pool(config, parts, None)
+    nursery.start_soon(lender.run, None, SimpleNamespace(lobby=SimpleNamespace(is_closing=False)))
+    for _ in range(2):
+        await until(lambda: lender.is_attentive, 3600, pause=1)
+        measured_at.clear()
+        await trio.sleep(600)
+        assert measured_at == []
+        began = trio.current_time()
+        assert not lender.wants("a connection", None, "127.0.0.1")
+        await trio.sleep(2 * limits.gateway_look_seconds)
+        assert measured_at == pytest.approx([began, began + limits.gateway_look_seconds])
