@@ -190,7 +190,10 @@ def command_cpu_seconds(words: Sequence[str], environment: dict[str, str]) -> fl
 
 def health_rows(store: Store, rounds: int) -> Iterator[str]:
     """The checks run outside a container, so what the container engine spends on starting one is not included."""
-    checks = {"mys3d health ready": ["mys3d", "health", "ready"]}
+    checks = {
+        "the image's": ["bash", str(ROOT / "docker" / "ready")],
+        "mys3d health ready": ["mys3d", "health", "ready"],
+    }
     yield "| health check | CPU, s | CPU of the node, s |"
     yield "|---|--:|--:|"
     with ExitStack() as stack:

@@ -11,7 +11,11 @@ COPY docs ./docs
 RUN /opt/mys3d/bin/pip install --no-cache-dir --no-deps --no-build-isolation .
 
 FROM python:3.14-slim-bookworm AS node
-# curl is for health checks of compose files.
+# The base image has no bytecode for the standard library, and a node may not write it: each start and each command would
+# compile what it imports. pip has compiled the packages.
+RUN python -m compileall -q -x '/(site-packages|test|idlelib|tkinter|turtledemo)/' \
+    "$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
+# curl is for our health check, and for those of compose files.
 RUN command -v curl >/dev/null \
     || { apt-get update && apt-get install -y --no-install-recommends curl && rm -rf /var/lib/apt/lists/*; }
 # The links are where images of MinIO had its program: commands that make buckets first name it so.
@@ -24,8 +28,9 @@ RUN useradd --no-log-init --uid 10001 --user-group --no-create-home mys3d \
     && ln -s /usr/local/bin/minio /opt/bin/minio
 COPY --from=build /opt/mys3d /opt/mys3d
 COPY docker/entrypoint.sh /usr/local/bin/mys3d-entrypoint
+COPY docker/ready /usr/local/bin/mys3d-ready
 COPY docker/minio docker/mc /usr/local/bin/
-RUN cd /usr/local/bin && chmod 755 mys3d-entrypoint minio mc
+RUN cd /usr/local/bin && chmod 755 mys3d-entrypoint mys3d-ready minio mc
 # The node leaves root's account: for the owner of its directory, or for MYS3D_ACCOUNT where that is root. Secrets of the
 # engine that are called access_key and secret_key are root's key, as in images of MinIO.
 ENV PATH=/opt/mys3d/bin:$PATH \
@@ -40,15 +45,14 @@ VOLUME /data
 EXPOSE 9000 9001 9002
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s --retries=3 \
-    CMD ["mys3d", "health", "ready"]
+    CMD ["mys3d-ready"]
 ENTRYPOINT ["mys3d-entrypoint"]
 CMD ["start"]
 
 # For tests, see docs/start/testing.md: docker build --target test -f docker/Dockerfile -t mys3d:test .
 FROM node AS test
 ENV MYS3D_TEMPORARY=1
-# curl takes a hundredth of the time, which the start needs for itself; the other one knows every port.
 HEALTHCHECK --interval=2s --timeout=5s --start-period=60s --retries=15 \
-    CMD ["sh", "-c", "curl -fs http://127.0.0.1:9000/minio/health/ready || mys3d health ready"]
+    CMD ["mys3d-ready"]
 
 FROM node

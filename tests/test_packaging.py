@@ -94,7 +94,7 @@ def test_the_image_names_the_account_that_its_node_runs_as() -> None:
 
 def test_the_image_tells_its_health_its_ports_and_its_volume() -> None:
     run = dict(stages()[1])
-    assert 'CMD ["mys3d", "health", "ready"]' in run["HEALTHCHECK"]
+    assert 'CMD ["mys3d-ready"]' in run["HEALTHCHECK"]
     assert run["EXPOSE"] == "9000 9001 9002"
     assert run["VOLUME"] == "/data"
     assert "MYS3D_DEFAULT_DATA=/data" in run["ENV"]
@@ -211,6 +211,8 @@ def test_words_for_minio_mean_the_same(tmp_path: Path) -> None:
 )
 def test_programs_of_minios_image_stand_for_ours(tmp_path: Path, program: str, words: str, printed: str) -> None:
     enter(tmp_path)  # makes the stand-in for mys3d
+    (tmp_path / "bin/mys3d-ready").write_text((DOCKER / "ready").read_text())  # it finds no node, and asks mys3d
+    (tmp_path / "bin/mys3d-ready").chmod(0o755)
     environ = {"PATH": f"{tmp_path / 'bin'}:{os.environ['PATH']}"}
     done = subprocess.run(
         ["sh", str(DOCKER / program), *words.split()], env=environ, capture_output=True, text=True, check=False
@@ -227,10 +229,11 @@ def test_the_image_and_setup_prefer_the_newest_supported_python() -> None:
 
 
 @pytest.mark.parametrize(
-    "script", ["docker/setup.sh", "docker/entrypoint.sh", "docker/minio", "docker/mc", ".ci/run", ".ci/install"]
+    "script",
+    ["docker/setup.sh", "docker/entrypoint.sh", "docker/minio", "docker/mc", "docker/ready", ".ci/run", ".ci/install"],
 )
 def test_scripts_are_sound_shell(script: str) -> None:
-    shell = "bash" if script.startswith(".ci/") else "sh"
+    shell = "bash" if script.startswith((".ci/", "docker/ready")) else "sh"
     assert subprocess.run([shell, "-n", str(ROOT / script)], check=False).returncode == 0
 
 

@@ -23,6 +23,7 @@ trap 'kill $node; wait $node' EXIT
 curl -fsS -o /dev/null --retry 120 --retry-delay 1 --retry-all-errors http://127.0.0.1:{port}/minio/health/ready
 curl -fsSL http://127.0.0.1:{console_port}/ | grep -q static/console.css
 mys3d health ready >&2
+mys3d-ready >&2
 for attempt in $(seq 30); do mys3d status >&2 && break; sleep 1; done
 mys3d status --json
 """
@@ -42,7 +43,7 @@ def test_the_archive_has_the_name_the_version_and_the_health_check(tag: str) -> 
     assert image["architecture"] == ARCHITECTURE
     assert manifest["RepoTags"][0].endswith(f"{image_name()}:{tag}")
     assert config["Labels"]["org.opencontainers.image.version"] == __version__
-    assert "mys3d health ready" in " ".join(config["Healthcheck"]["Test"])
+    assert config["Healthcheck"]["Test"] == ["CMD", "mys3d-ready"]
     assert ("MYS3D_TEMPORARY=1" in config["Env"]) == tag.endswith("-test")
 
 

@@ -141,6 +141,15 @@ def test_it_starts_without_arguments(container: Callable[..., Container]) -> Non
     found.wait_for_status()
 
 
+def test_a_command_compiles_no_module(container: Callable[..., Container]) -> None:
+    found = container(user="10001")
+    found.start()
+    found.wait_until_healthy()
+    imports = found.run("python", "-v", "-c", "import mys3d.node.life").stderr
+    assert "json/__pycache__" in imports
+    assert not re.findall(r"^# code object from /\S+\.py$", imports, re.MULTILINE)
+
+
 def test_for_tests_it_keeps_nothing(container: Callable[..., Container]) -> None:
     """As the target `test` of the Dockerfile, and with what Testcontainers for Java types."""
     found = container(MYS3D_TEMPORARY="1")

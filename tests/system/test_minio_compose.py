@@ -50,6 +50,7 @@ class Service:
         (programs / "mys3d").write_text(f'#!/bin/sh\nexec {sys.executable} -m mys3d "$@"\n')
         for name in ("minio", "mc"):
             (programs / name).write_text((ROOT / "docker" / name).read_text())
+        (programs / "mys3d-ready").write_text((ROOT / "docker" / "ready").read_text())
         for path in programs.iterdir():
             path.chmod(0o755)
         return programs
