@@ -4,7 +4,9 @@ Invariant: a release runs with the installed dependencies, and from nowhere but 
 caller's environment configures it, except the two that `clean_environment` names.
 """
 
+import fcntl
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -15,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 ROOT: Final = Path(__file__).resolve().parents[2]
+COMPILED: Final = ROOT / "build/released"
 COMMAND_SECONDS: Final = 120.0  # on a machine that is busy with other things
 
 
@@ -98,17 +101,32 @@ TODAY: Final = Software(ROOT)
 
 
 def released(release: Release, folder: Path) -> Software:
-    """Put the released software into `folder`. Raises Missing."""
-    done = subprocess.run(["git", "archive", release.commit, "mys3d"], cwd=ROOT, capture_output=True, check=False)
-    if done.returncode != 0:
-        raise Missing(f"git has no {release.commit} here: {done.stderr.decode(errors='replace').strip()}")
-    with tarfile.open(fileobj=BytesIO(done.stdout)) as archive:
-        unpack(archive, folder)
+    """Put the released software into `folder`, with its bytecode. Raises Missing."""
+    # The copies keep their modification times, so the bytecode stays valid.
+    shutil.copytree(_compiled(release) / "mys3d", folder / "mys3d", dirs_exist_ok=True)
     software = Software(folder, release)
     where = "import mys3d.node; print(mys3d.node.__file__)"
     found = subprocess.check_output([sys.executable, "-c", where], env=software.environment(), text=True).strip()
     assert Path(found).is_relative_to(folder), f"{found} runs, expected what lies in {folder}"
     return software
+
+
+def _compiled(release: Release) -> Path:
+    """The release in COMPILED, which the first caller puts there. Compiling costs several times a node's start."""
+    COMPILED.mkdir(parents=True, exist_ok=True)
+    folder = COMPILED / f"{release.commit}-{sys.implementation.cache_tag}"
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if folder.exists():
+            return folder
+        done = subprocess.run(["git", "archive", release.commit, "mys3d"], cwd=ROOT, capture_output=True, check=False)
+        if done.returncode != 0:
+            raise Missing(f"git has no {release.commit} here: {done.stderr.decode(errors='replace').strip()}")
+        unfinished = folder.with_suffix(".new")
+        with tarfile.open(fileobj=BytesIO(done.stdout)) as archive:
+            unpack(archive, unfinished)
+        subprocess.run([sys.executable, "-I", "-m", "compileall", "-q", "-f", unfinished], check=True)
+        return unfinished.rename(folder)
 
 
 def unpack(archive: tarfile.TarFile, folder: Path) -> None:

@@ -13,7 +13,7 @@ from tests.free_ports import free_port_run
 from tests.harness.clocks import shifted_clock
 from tests.harness.disks import LoopDisk, NotHere
 from tests.harness.nodes import Node
-from tests.harness.software import TODAY
+from tests.harness.software import FIRST, TODAY, Missing, Release, released
 from tests.harness.waiting import NotInTime, eventually, until
 
 
@@ -52,6 +52,24 @@ def test_no_variable_of_the_caller_configures_the_software(monkeypatch: pytest.M
     environment = TODAY.environment(MYS3D_ZONE="attic")
     assert "MYS3D_PORT" not in environment
     assert (environment["PYTHONPATH"], environment["MYS3D_ZONE"]) == (str(TODAY.root), "attic")
+
+
+@pytest.mark.slow
+def test_a_release_compiles_nothing_when_it_runs(tmp_path: Path) -> None:
+    try:
+        software = released(FIRST, tmp_path)
+    except Missing as reason:
+        pytest.skip(str(reason))
+    before = {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*.pyc")}
+    assert len(before) == len(list(tmp_path.rglob("*.py")))
+    assert "start" in software.say("--help")
+    assert {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*.pyc")} == before
+
+
+def test_a_release_that_git_lacks_is_missing_each_time(tmp_path: Path) -> None:
+    for _ in range(2):
+        with pytest.raises(Missing, match="git has no 0000000 here"):
+            released(Release("0.0", "0000000", 0), tmp_path)
 
 
 def test_a_shifted_process_has_another_date_and_the_same_monotonic_clock() -> None:
