@@ -6,7 +6,7 @@ time, and the wall time of a test depends on what runs beside it.
 
 A test's CPU time is that of its worker and all descendants since the previous test ended, so it includes the fixtures
 that the test sets up and what a shared cluster does meanwhile.
-LIMIT: a process that outlives its parent is no longer a descendant, so its time since the last test is missing.
+LIMIT: a process that outlives its parent is no longer a descendant, so its time since the last look is missing.
 """
 
 import argparse
@@ -48,9 +48,11 @@ class Meter:
 
     def __init__(self) -> None:
         self._before: float | None = None
+        self._used = 0.0
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        self._used = 0.0
         if self._before is None:
             self._before = process_seconds(os.getpid())
             item.user_properties.append(("collection_cpu_seconds", self._before))
@@ -59,10 +61,13 @@ class Meter:
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        if call.when == "teardown" and self._before is not None:
+        # The sum falls when a teardown orphans processes, as that of Chromium does, so the test is counted before it.
+        if call.when != "setup" and self._before is not None:
             now = process_seconds(os.getpid())
-            item.user_properties.append(("cpu_seconds", round(max(0.0, now - self._before), 2)))
+            self._used += max(0.0, now - self._before)
             self._before = now
+        if call.when == "teardown":
+            item.user_properties.append(("cpu_seconds", round(self._used, 2)))
         return (yield)
 
 

@@ -24,6 +24,14 @@ def server():
     with subprocess.Popen([sys.executable, "-c", SPIN], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         yield process.stdout.readline()
 
+@pytest.fixture
+def orphaning():
+    parent = [sys.executable, "-c", "import subprocess, sys; subprocess.run(sys.argv[1:])", sys.executable, "-c", SPIN]
+    with subprocess.Popen(parent, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        yield process.stdout.readline()
+        process.kill()
+
+def test_orphaned_grandchild(orphaning): ...
 def test_running_child(server): ...
 def test_ended_child(): subprocess.run([sys.executable, "-c", SPIN], input=b"\\n", check=True)
 def test_failing(): assert False
@@ -44,7 +52,7 @@ def test_each_test_is_recorded_with_the_cpu_time_of_its_children(tmp_path: Path,
     assert [each.test for each in tests] == [
         f"test_toy.py::{name}" for name in re.findall(r"def (test_\w+)", TOY_TESTS)
     ]
-    assert all(min(each.cpu_seconds, each.wall_seconds) >= 0.15 for each in tests[:2])
+    assert all(min(each.cpu_seconds, each.wall_seconds) >= 0.15 for each in tests[:3])
 
 
 def test_the_report_sums_up_by_directory_and_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
