@@ -62,16 +62,9 @@ def doomed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DevCluster]:
     cluster.stop()
 
 
-@contextmanager
-def running(data: Path, log: Path, *words: str) -> Iterator[None]:
-    """One node, from when it serves, or has begun to."""
-    with Node(data.name, data, 0, log_file=log) as node:  # it listens where it did before
-        node.launch("start", "--data", data, TIED_TO_PIPE, *words)
-        yield
-
-
-@pytest.mark.slow
-def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: Any, tmp_path: Path) -> None:
+@pytest.fixture(scope="module", autouse=True)
+def key(doomed: DevCluster, tools: Any) -> dict[str, str]:
+    """Fill the cluster, also for a test that runs alone, and return the key of a user who owns a bucket."""
     client, target = doomed.client(), doomed.node("n2")["s3"]
     client.create_bucket(Bucket="kept")
     client.put_bucket_versioning(Bucket="kept", VersioningConfiguration={"Status": "Enabled"})
@@ -84,6 +77,20 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
     hers = tools.s3_client(target, key["access_key"], key["secret_key"])
     hers.create_bucket(Bucket="hers")
     hers.put_object(Bucket="hers", Key="x", Body=b"hers", ACL="private")
+    return key
+
+
+@contextmanager
+def running(data: Path, log: Path, *words: str) -> Iterator[None]:
+    """One node, from when it serves, or has begun to."""
+    with Node(data.name, data, 0, log_file=log) as node:  # it listens where it did before
+        node.launch("start", "--data", data, TIED_TO_PIPE, *words)
+        yield
+
+
+@pytest.mark.slow
+def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, key: Any, tools: Any, tmp_path: Path) -> None:
+    client = doomed.client()
     take_snapshot(doomed, "monday")
     before = picture(client)
     done = doomed.command("backup", str(tmp_path / "backup"), "--keep", "1")
