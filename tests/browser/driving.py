@@ -15,6 +15,7 @@ from selenium.webdriver.support.select import Select
 from tests.browser.mapping import ADDRESS, map_ports
 from tests.harness.waiting import eventually
 from tests.system.conftest import DevCluster
+from tests.system.machines import done
 
 WAIT_SECONDS = 60.0  # other workers run their clusters on the same cores
 # No page can observe these, and they cost CPU time, as an emulated GPU does. The back/forward cache has to stay on:
@@ -76,7 +77,7 @@ class Person:
         """With this key; without one as root, by a link."""
         self.driver.delete_all_cookies()
         if not access_key:
-            link = self.cluster.command("console").stdout.strip()
+            link = done("console", "--data", self.cluster.data).split()[0]
             self.driver.get("about:blank")
             self.open(f"sign-in#{link.partition('#')[2]}")
         else:

@@ -31,6 +31,9 @@ class AskedNode(Node):
         return ask_any(self.data, "POST", f"/{call}", fields, READY_SECONDS)
 
     def status(self) -> dict[str, Any]:
+        """What `mys3d status --json` prints. Tests poll it, so only a release's own command costs a process."""
+        if self.software.release is None:
+            return ask_any(self.data, "GET", "/status", None, READY_SECONDS)
         done = self.run("status", "--json")
         assert done.returncode in (0, 8), done.stderr
         answer: dict[str, Any] = json.loads(done.stdout)

@@ -14,13 +14,17 @@ from tests.harness.clocks import shifted_clock
 from tests.harness.disks import LoopDisk, NotHere
 from tests.harness.nodes import Node
 from tests.harness.software import FIRST, TODAY, Missing, Release, released
-from tests.harness.waiting import NotInTime, eventually, until
+from tests.harness.waiting import NotInTime, eventually, pause_after, until
 
 
 def test_a_wait_returns_the_first_true_value() -> None:
     values, pauses = iter([None, 0, "found", "later"]), []
     assert eventually(lambda: next(values), 60, "a value", 7, sleep=pauses.append) == "found"
     assert pauses == [7, 7]
+
+
+def test_a_long_wait_looks_less_often() -> None:
+    assert [pause_after(seconds) for seconds in (0, 1, 4, 10, 600)] == [0.05, 0.05, 0.2, 0.5, 0.5]
 
 
 def test_a_wait_that_fails_says_for_what_and_explains() -> None:

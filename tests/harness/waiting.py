@@ -7,11 +7,13 @@ one look.
 import inspect
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
+from typing import Final, TypeVar
 
 import trio
 
 T = TypeVar("T")
+PAUSE_SECONDS_MIN: Final = 0.05
+PAUSE_SECONDS_MAX: Final = 0.5
 
 
 class NotInTime(AssertionError):
@@ -22,23 +24,30 @@ def eventually(
     statement: Callable[[], T],
     seconds: float,
     what: str,
-    pause: float = 0.05,
+    pause: float | None = None,
     *,
     explain: Callable[[], str] = str,
     sleep: Callable[[float], object] = time.sleep,
 ) -> T:
     """Return the first true value of `statement`. Raises NotInTime with `what` and the text of `explain`.
 
+    Without `pause`, a long wait looks less often, because each look costs the CPU time that the nodes need. Give one
+    if the statement is true only for a moment.
     `sleep` spends the pauses, for a caller that has work to do meanwhile, such as restarting nodes.
     """
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
-        is_late = time.monotonic() >= deadline
+        is_late = time.monotonic() >= began + seconds
         if value := statement():
             return value
         if is_late:
             raise NotInTime(f"not within {seconds:g} s: {what}\n{explain()}".rstrip())
-        sleep(pause)
+        sleep(pause_after(time.monotonic() - began) if pause is None else pause)
+
+
+def pause_after(waited_seconds: float) -> float:
+    """The default pause, which prolongs a wait of more than a second by at most a twentieth."""
+    return min(max(PAUSE_SECONDS_MIN, waited_seconds / 20), PAUSE_SECONDS_MAX)
 
 
 async def until(

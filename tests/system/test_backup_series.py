@@ -14,6 +14,7 @@ from tests.free_ports import free_port_run
 from tests.harness.nodes import Node
 from tests.harness.software import FOURTH, TODAY, Missing, released
 from tests.harness.waiting import eventually
+from tests.system.machines import typed
 
 pytestmark = pytest.mark.slow
 KEYS = {"MYS3D_ACCESS_KEY": "admin", "MYS3D_SECRET_KEY": "a-secret-for-tests"}
@@ -56,7 +57,7 @@ def test_a_former_majority_keeps_the_recovered_backups_and_rejoins_only_on_reque
     run(survivor)
     for node in others:
         node.start(token=survivor.say("token").split()[0])
-    eventually(lambda: "can lose 1 node" in survivor.run("status").stdout, 120, "all three vote", 0.5)
+    eventually(lambda: "can lose 1 node" in typed("status", "--data", survivor.data).stdout, 120, "all three vote", 0.5)
     back_up(survivor, vault)
     for node in (survivor, *others):
         node.kill()

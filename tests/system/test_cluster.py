@@ -14,6 +14,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from tests.free_ports import free_port_run
 from tests.harness.nodes import START_SECONDS, TIED_TO_PIPE, Node
 from tests.system.conftest import DevCluster, start_dev
+from tests.system.machines import typed
 
 
 def start(data: Path, port: int, *words: str, **settings: str) -> Node:
@@ -41,7 +42,7 @@ def test_three_directories_form_a_cluster_by_start_and_join(tools: Any, tmp_path
             token = tools.run_mys3d("token", "--data", str(tmp_path / "a")).stdout.strip()
             assert token.count("\n") == 0
             nodes.append(start(tmp_path / name, port + 10 * number, "join", token, "--zone", name))
-            grown = partial(has_copies, tools, tmp_path / "a", number + 1)
+            grown = partial(has_copies, tmp_path / "a", number + 1)
             tools.eventually(grown, START_SECONDS, f"{number + 1} copies", 0.2)
         metrics = scraped(port + 1, "scrape-token")
         assert 'mys3d_s3_requests_total{operation="PutObject",status="200"} 1.0' in metrics
@@ -101,10 +102,10 @@ def answers(client: Any) -> bool:
     return True
 
 
-def has_copies(tools: Any, data: Path, count: int) -> bool:
+def has_copies(data: Path, count: int) -> bool:
     """True when every blob has so many verified copies: nothing is missing and no transition runs."""
-    done = tools.run_mys3d("status", "--json", "--data", str(data))
-    if done.returncode not in (0, 8):
+    done = typed("status", "--json", "--data", data)
+    if done.exit_code not in (0, 8):
         return False
     status = json.loads(done.stdout)
     is_whole = not status["layout"]["in_transition"] and not status["copies"]["missing_blobs"]

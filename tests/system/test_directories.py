@@ -18,6 +18,7 @@ from mys3d.health.troubles import Trouble
 from mys3d.limits import KIB, MIB
 from tests.harness.disks import shut_down
 from tests.harness.nodes import Node
+from tests.system.machines import typed
 
 
 @pytest.fixture
@@ -60,8 +61,8 @@ class Nodes:
         return True
 
     def status(self) -> dict[str, Any]:
-        done = self.tools.run_mys3d("status", "--json", "--data", str(self.folder / "a"))
-        answer: dict[str, Any] = json.loads(done.stdout) if done.returncode in (0, 8) else {}
+        done = typed("status", "--json", "--data", self.folder / "a")
+        answer: dict[str, Any] = json.loads(done.stdout) if done.exit_code in (0, 8) else {}
         return answer
 
     def is_whole(self, copies: int, *troubles: str) -> bool:

@@ -19,7 +19,7 @@ from tests.harness.waiting import eventually
 from tests.released.contents import ODD_KEYS
 from tests.released.data import BACKUP, KILLED, unpacked
 from tests.system.conftest import DevCluster, s3_client, start_dev
-from tests.system.machines import ACCESS_KEY, BUCKET, SECRET_KEY, Site, done
+from tests.system.machines import ACCESS_KEY, BUCKET, SECRET_KEY, Site, done, typed
 
 pytestmark = pytest.mark.slow
 
@@ -111,7 +111,7 @@ def test_a_machine_with_mirrors_whose_first_disk_is_lost(
     machine, disks = site.machine(), [loop_disk(1 << 30) / "s3" for _ in range(3)]
     machine.settings |= {"MYS3D_DATA": str(disks[0]), "MYS3D_SURVIVE": "1"}
     machine.serve("start", "--bucket", BUCKET, "--blobs", ",".join(str(disk / "blobs") for disk in disks))
-    eventually(lambda: "healthy" in TODAY.run("status", data=disks[0]).stdout, 120, "the mirrors are filled", 1)
+    eventually(lambda: "healthy" in typed("status", "--data", disks[0]).stdout, 120, "the mirrors are filled", 1)
     objects = fill(s3_client(f"http://127.0.0.1:{machine.port}", ACCESS_KEY, SECRET_KEY), BUCKET)
     assert export(disks[2], tmp_path / "to").returncode == 7
     machine.kill()

@@ -6,6 +6,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
+from tests.system.machines import typed
+
 
 def may_read(cluster: Any, tools: Any, names: list[str], *key: str) -> set[bool]:
     """What the nodes decide right now."""
@@ -26,9 +28,10 @@ def _may_read(client: Any) -> bool:
 @pytest.mark.slow
 def test_every_node_applies_a_change_once_its_command_has_returned(own_cluster: Any, tools: Any) -> None:
     def run(*words: str) -> str:
-        done = own_cluster.command(*words)
-        assert done.returncode == 0, f"{words}: {done.stderr}"
-        return str(done.stdout)
+        """In this process, so that no time passes between the command's return and the next request."""
+        result = typed(*words, "--data", own_cluster.data)
+        assert result.exit_code == 0, f"{words}: {result.stderr}"
+        return result.stdout
 
     root = own_cluster.client()
     root.create_bucket(Bucket="photos")
@@ -56,11 +59,11 @@ def test_every_node_applies_a_change_once_its_command_has_returned(own_cluster: 
         )
     ):
         if number == 3:
-            run("dev", "kill", dies)
+            own_cluster.command("dev", "kill", dies).check_returncode()
             nodes.remove(dies)
         run(*words)
         assert may_read(own_cluster, tools, nodes, *key) == {expected}, words
         if number == 7:
-            run("dev", "start", dies)  # returns once it serves
+            own_cluster.command("dev", "start", dies).check_returncode()  # returns once it serves
             nodes.append(dies)
             assert may_read(own_cluster, tools, nodes, *key) == {expected}, f"{dies} is back"
