@@ -64,14 +64,15 @@ def test_a_job_of_ci_has_twice_its_time() -> None:
 
 def test_the_jobs_of_the_release_check_have_each_part_once_and_twice_their_time() -> None:
     recorded = json.loads(PUBLISHED_RECORD.read_text())["parts"]
-    assert all(SECONDS[name] == part["seconds"] for name, part in recorded.items() if name in SECONDS)
+    measured = {name: part["seconds"] for name, part in recorded.items() if part["outcome"] == "passed"}
+    assert all(SECONDS[name] == measured[name] for name in measured.keys() & SECONDS.keys())
     planned = jobs.plan_release_check(SECONDS)
     assert sorted(name for job in planned for name in parts_of(job)) == sorted(list_parts())
     totals = [sum(SECONDS[name] for name in parts_of(job)) for job in planned]
     assert [job["minutes"] for job in planned] == [
         math.ceil((total + RELEASE_INSTALL_SECONDS) / 30) for total in totals
     ]
-    assert max(totals) <= 4 / 3 * max(*SECONDS.values(), sum(totals) / len(totals))
+    assert max(totals) - min(totals) <= max(SECONDS.values())
 
 
 def test_a_stale_record_loses_no_part_and_leaves_an_unmeasured_one_its_own_limit() -> None:
