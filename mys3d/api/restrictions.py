@@ -7,8 +7,9 @@ them.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Final, NamedTuple, assert_never
+
+import msgspec
 
 from mys3d.auth.decisions import in_slices
 from mys3d.auth.identities import limits_of_credential, named_policy
@@ -31,21 +32,18 @@ _PERSONAL: Final = frozenset(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class ToIdentity:
+class ToIdentity(msgspec.Struct, frozen=True):
     """Keys, a password or permissions for one user or role of the caller's account."""
 
     boundaries: tuple[str, ...]  # the names of its boundary before and after the call; an empty name: it has none
     is_own_credential: bool = False  # a key or password of the caller itself
 
 
-@dataclass(frozen=True, slots=True)
-class ToAccount:
+class ToAccount(msgspec.Struct, frozen=True):
     """Permissions for any users and roles of the caller's account, whatever their boundaries."""
 
 
-@dataclass(frozen=True, slots=True)
-class ToBucket:
+class ToBucket(msgspec.Struct, frozen=True):
     """Access to a bucket or its objects for others."""
 
     bucket_arn: str
@@ -53,8 +51,7 @@ class ToBucket:
     is_one_version: bool = False  # of bytes that the caller can read now, so time adds nothing to it
 
 
-@dataclass(frozen=True, slots=True)
-class ToRole:
+class ToRole(msgspec.Struct, frozen=True):
     """A session of a role for the caller."""
 
     arn: str
@@ -62,8 +59,7 @@ class ToRole:
     boundary: str
 
 
-@dataclass(frozen=True, slots=True)
-class Unspecified:
+class Unspecified(msgspec.Struct, frozen=True):
     """What a call grants unless it says more: anything to anyone."""
 
 

@@ -6,10 +6,10 @@ With too few disks no copy is surplus: directories may only seem to share a disk
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+import msgspec
 import trio
 
 from mys3d import limits
@@ -29,8 +29,7 @@ from mys3d.ports.disks import IsReferenced
 Rows = list[tuple[BlobRef, bool]]  # of one directory; False: the record is damaged
 
 
-@dataclass(frozen=True, slots=True)
-class _Room:
+class _Room(msgspec.Struct, frozen=True):
     """Where copies may go at one moment. May be used by any thread."""
 
     lineup: Lineup

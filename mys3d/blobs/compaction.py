@@ -11,6 +11,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Final
 
+import msgspec
+
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.directory import Directory, NewBlob
@@ -26,8 +28,7 @@ from mys3d.messages import Message
 _EVERYTHING: Final = 2**63  # beyond any offset
 
 
-@dataclass(frozen=True, slots=True)
-class Goal:
+class Goal(msgspec.Struct, frozen=True):
     """Which volumes are worth compacting, and how fast."""
 
     dead_percent: float  # of the space that a volume takes; 0: any remains of a deleted blob
@@ -39,8 +40,7 @@ RECLAIM: Final = Goal(limits.compaction_dead_percent_reclaim)
 PURGE: Final = Goal(0)
 
 
-@dataclass(frozen=True, slots=True)
-class Hours:
+class Hours(msgspec.Struct, frozen=True):
     """What the maintenance window means for the compaction that no one has asked for."""
 
     must_wait: Callable[[], Awaitable[bool]]

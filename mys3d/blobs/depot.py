@@ -9,11 +9,11 @@ import contextlib
 import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TypeVar, TypeVarTuple, Unpack
 
+import msgspec
 import structlog
 import trio
 
@@ -48,8 +48,7 @@ T = TypeVar("T")
 log = structlog.get_logger("mys3d.blobs")
 
 
-@dataclass(frozen=True, slots=True)
-class World:
+class World(msgspec.Struct, frozen=True):
     """What every depot of a store shares."""
 
     cluster_id: bytes

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Protocol
 
+import msgspec
 import structlog
 import trio
 
@@ -61,8 +62,7 @@ class Owner(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class Hardware:
+class Hardware(msgspec.Struct, frozen=True):
     """What a store asks of its machine. Tests replace it."""
 
     calls: DiskCalls

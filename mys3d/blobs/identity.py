@@ -9,7 +9,6 @@ import fcntl
 import os
 import secrets
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -39,8 +38,7 @@ class InUse(Unavailable):
     """Another process has the directory open."""
 
 
-@dataclass(frozen=True, slots=True)
-class Identity:
+class Identity(msgspec.Struct, frozen=True):
     """The ids of a directory, and the lock that this process holds on it."""
 
     cluster_id: bytes

@@ -9,12 +9,12 @@ import contextlib
 import struct
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cache
 from itertools import islice, starmap
 from pathlib import Path
 from typing import Final, NamedTuple
 
+import msgspec
 from rocksdict import BlockBasedOptions, Cache, Options, Rdict, ReadOptions, WriteBatch, WriteOptions
 
 from mys3d import limits
@@ -86,8 +86,7 @@ class ShardTotals(NamedTuple):
     quarantined_count: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Position:
+class Position(msgspec.Struct, frozen=True):
     """Every record below `offset` of `volume`, and every record of earlier volumes, has its row."""
 
     volume: int

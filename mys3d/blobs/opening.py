@@ -5,10 +5,10 @@ Law: the volumes are the source of truth. The index is trusted up to its positio
 does not fit the volumes. Memory stays bounded for any number of blobs.
 """
 
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+import msgspec
 import structlog
 
 from mys3d import limits
@@ -27,8 +27,7 @@ INDEX: Final = "index"
 log = structlog.get_logger("mys3d.blobs")
 
 
-@dataclass(frozen=True, slots=True)
-class Recovered:
+class Recovered(msgspec.Struct, frozen=True):
     """What the index lacked."""
 
     records_count: int

@@ -6,7 +6,6 @@ docs/formats/volumes.md.
 """
 
 import struct
-from dataclasses import dataclass
 from typing import Final
 
 import msgspec
@@ -51,8 +50,7 @@ class Malformed(ValueError):
     """These bytes are not a valid header. The text says what was found."""
 
 
-@dataclass(frozen=True, slots=True)
-class VolumeHeader:
+class VolumeHeader(msgspec.Struct, frozen=True):
     """The ids of a volume, and the secret key of its record headers."""
 
     number: int

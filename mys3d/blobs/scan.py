@@ -7,8 +7,9 @@ whole record may be cut. Data is verified where it is not known to have been syn
 import errno
 import os
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.blobs import record
@@ -24,8 +25,7 @@ _ZEROS: Final = bytes(_WINDOW)
 OnBad = Callable[[OSError], None]  # called for a sector that cannot be read
 
 
-@dataclass(frozen=True, slots=True)
-class Scan:
+class Scan(msgspec.Struct, frozen=True):
     """The result of a scan. `end`: the end of the last whole record, and never below what is known to be synced."""
 
     end: int

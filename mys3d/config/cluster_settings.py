@@ -9,7 +9,6 @@ older rows mean.
 import enum
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Annotated, Final, get_args, get_type_hints
 
 import msgspec
@@ -64,8 +63,7 @@ class DiskTiering(enum.StrEnum):
     ON = "on"
 
 
-@dataclass(frozen=True, slots=True)
-class About:
+class About(msgspec.Struct, frozen=True):
     """What a setting does, and its valid values. Stored rows are not checked against it, so bounds may become
     narrower."""
 
@@ -240,8 +238,7 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
         return parse_window(self.maintenance_window)
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterSetting:
+class ClusterSetting(msgspec.Struct, frozen=True):
     """One field of the record."""
 
     name: str

@@ -6,10 +6,11 @@ Source: docs/decisions/0111-maintenance-window.md.
 """
 
 import re
-from dataclasses import dataclass
 from datetime import date, timedelta
 from functools import lru_cache
 from typing import Final
+
+import msgspec
 
 from mys3d.config.local_time import ZONE_NAME, instant, local, zone_mistake
 from mys3d.messages import Message
@@ -19,8 +20,7 @@ _TIME: Final = r"([01]?[0-9]|2[0-3]):([0-5][0-9])"
 _TEXT: Final = re.compile(rf"{_TIME} ?- ?(?:{_TIME}|24:00) ({ZONE_NAME.pattern})")
 
 
-@dataclass(frozen=True, slots=True)
-class Window:
+class Window(msgspec.Struct, frozen=True):
     start_minute: int  # after local midnight
     minutes: int  # its length on a day without a change of the clocks; it may reach into the next day
     zone: str

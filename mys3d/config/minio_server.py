@@ -13,6 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from mys3d import limits
 from mys3d.messages import Message
 
@@ -105,8 +107,7 @@ def refused(why: str) -> Read:
     return read
 
 
-@dataclass(frozen=True, slots=True)
-class Option:
+class Option(msgspec.Struct, frozen=True):
     """One option of `minio server`. `metavar` is empty for a switch; without `help` it is not listed."""
 
     name: str

@@ -9,6 +9,8 @@ from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import msgspec
+
 from mys3d import limits
 from mys3d.config.cluster_settings import AutoEncryption
 
@@ -55,8 +57,7 @@ class OpenId:
     userinfo: bool = True  # claims are also fetched from its UserInfo endpoint, if it has one
 
 
-@dataclass(frozen=True, slots=True)
-class Kubernetes:
+class Kubernetes(msgspec.Struct, frozen=True):
     """The API server that issues service account tokens, and how this node reads its keys."""
 
     issuer: str
@@ -192,8 +193,7 @@ class NodeConfig:
         return (self.certificate or own) if self.admin_tls else None
 
 
-@dataclass(frozen=True, slots=True)
-class Problem:
+class Problem(msgspec.Struct, frozen=True):
     """One thing that is wrong, where it was found, and the line itself when it came from a file."""
 
     where: str

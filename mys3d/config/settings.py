@@ -4,16 +4,16 @@ Law: a name an operator may write appears in this table and nowhere else; the ex
 The comment above a setting is its meaning: `make docs` copies it to the manual and to the example file.
 """
 
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.config import values
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 
 
-@dataclass(frozen=True, slots=True)
-class Setting:
+class Setting(msgspec.Struct, frozen=True):
     """One setting: where it may be written, how it is read, and the message when it is invalid."""
 
     name: str  # of the flag, with hyphens for underscores

@@ -6,9 +6,10 @@ which its path does not exist yet, because no prefix that ends inside a statemen
 
 import re
 import tomllib
-from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any, Final
+
+import msgspec
 
 from mys3d.config.record import Problem
 from mys3d.config.settings import BY_PATH, TABLES
@@ -22,8 +23,7 @@ _HARMLESS: Final = re.compile(r"\s*+(\[[\w. -]*\]?|[^=\"'\[]+=)")
 _SECRET: Final = re.compile(r"secret|pass|key|token", re.IGNORECASE)
 
 
-@dataclass(frozen=True, slots=True)
-class TomlText:
+class TomlText(msgspec.Struct, frozen=True):
     """A file's name and lines, and what was read from it: path -> value."""
 
     name: str

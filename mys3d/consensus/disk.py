@@ -13,6 +13,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final, Protocol
 
+import msgspec
+
 from mys3d import limits
 from mys3d.consensus import segments
 from mys3d.consensus.messages import Entry
@@ -41,8 +43,7 @@ class Work:
         return 2 * (self.term is not None) + bool(self.body) + 3 * bool(self.floor)
 
 
-@dataclass(frozen=True, slots=True)
-class Loaded:
+class Loaded(msgspec.Struct, frozen=True):
     entries: list[Entry]  # from the base entry on, without holes
     term: int
     vote: str | None

@@ -11,9 +11,10 @@ import os
 import re
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+import msgspec
 
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.filesystem.durable import exists, sync_folder, write_aside
@@ -34,8 +35,7 @@ _BAR_TARGET: Final = "needs-0.14"  # an empty directory, because a copy may foll
 _NO_LINKS: Final = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS)
 
 
-@dataclass(frozen=True, slots=True)
-class GenerationFiles:
+class GenerationFiles(msgspec.Struct, frozen=True):
     """The directories of one registry path."""
 
     path: Path

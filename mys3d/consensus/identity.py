@@ -11,8 +11,7 @@ A follower whose log ends before an entry that it acknowledged to the present le
 sends it a Rejoin.
 Source: Ongaro 2014, chapter 4 and section 3.8; incarnations distinguish servers that lost their disk."""
 
-from dataclasses import dataclass
-
+import msgspec
 from pysyncobj.node import Node
 
 from mys3d.consensus.anatomy import Peer
@@ -22,8 +21,7 @@ from mys3d.consensus.messages import Rejoin
 from mys3d.model.names import NodeId
 
 
-@dataclass(frozen=True, slots=True)
-class Life:
+class Life(msgspec.Struct, frozen=True):
     """The incarnation of a running node, and whether it had an earlier one."""
 
     incarnation: bytes = b""

@@ -9,10 +9,10 @@ Source: Ongaro 2014, chapter 5.
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+import msgspec
 import structlog
 import trio
 
@@ -31,8 +31,7 @@ from mys3d.ports import Wire
 log = structlog.get_logger("mys3d.consensus")
 
 
-@dataclass(frozen=True, slots=True)
-class Plan:
+class Plan(msgspec.Struct, frozen=True):
     """The steps of an install, in order; each is durable when it returns."""
 
     received: Received

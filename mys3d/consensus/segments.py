@@ -28,9 +28,10 @@ checksum.
 import struct
 import zlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple
+
+import msgspec
 
 from mys3d.consensus.messages import Entry
 
@@ -70,8 +71,7 @@ class JournalForeign(JournalDamaged):
     """The journal is intact, but belongs to another cluster or another release: it stays where it is."""
 
 
-@dataclass(frozen=True, slots=True)
-class SegmentHeader:
+class SegmentHeader(msgspec.Struct, frozen=True):
     cluster_id: bytes
     sequence: int
     previous_bytes: int  # length of the segment before, 0 for the first
@@ -93,8 +93,7 @@ class SegmentHeader:
         return head + _CHECKSUM.pack(zlib.crc32(head))
 
 
-@dataclass(frozen=True, slots=True)
-class TermRecord:
+class TermRecord(msgspec.Struct, frozen=True):
     cluster_id: bytes
     generation: int
     term: int
@@ -252,8 +251,7 @@ def dropped_count(extents: Sequence[Extent], floor: int) -> int:
     return max((at for at, extent in enumerate(extents) if starts[at] and extent.base <= floor), default=0)
 
 
-@dataclass(frozen=True, slots=True)
-class Install:
+class Install(msgspec.Struct, frozen=True):
     """The log begins after the entry (index, term), once `generation` is current."""
 
     index: int

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import Final
 
+import msgspec
 import structlog
 import trio
 
@@ -56,8 +57,7 @@ class _Part:
     ended: trio.Event = field(default_factory=trio.Event)
 
 
-@dataclass(frozen=True, slots=True)
-class _Gathering:
+class _Gathering(msgspec.Struct, frozen=True):
     """Concurrent reads of whole shards, which end when `count` have arrived."""
 
     shards: dict[int, Bytes]  # by number

@@ -5,8 +5,9 @@ again. Only verified bytes are hashed.
 """
 
 from contextlib import closing
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
@@ -26,8 +27,7 @@ from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 
 
-@dataclass(frozen=True, slots=True)
-class Known:
+class Known(msgspec.Struct, frozen=True):
     """Hashes of the range that are known without reading it."""
 
     md5: bytes

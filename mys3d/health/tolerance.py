@@ -12,6 +12,8 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import accumulate, combinations
 
+import msgspec
+
 from mys3d import limits
 from mys3d.duties.membership.voting import voters_wanted
 from mys3d.health.states import Tolerance
@@ -25,8 +27,7 @@ Nodes = frozenset[NodeId]
 Spread = frozenset[tuple[tuple[NodeId, str], int]]  # how many shards of one partition lie on each disk of each node
 
 
-@dataclass(frozen=True, slots=True)
-class Redundancy:
+class Redundancy(msgspec.Struct, frozen=True):
     """How many of its own disks must fail, at least, before a node stops providing each thing."""
 
     disks: frozenset[str]  # names that are equal only where nodes share a disk

@@ -11,8 +11,9 @@ acknowledged before. Without `on` the function decides by itself who may do it.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 from typing import Any, Final, TypeVar
+
+import msgspec
 
 from mys3d.api.restrictions import Granted
 from mys3d.iam.wire import Parameters
@@ -21,8 +22,7 @@ from mys3d.operations.call import Call
 from mys3d.s3.xml import Tree
 
 
-@dataclass(frozen=True, slots=True)
-class Service:
+class Service(msgspec.Struct, frozen=True):
     """One of the services of Amazon that share the protocol."""
 
     name: str  # in the scope of signatures, and before its actions in policies
@@ -37,8 +37,7 @@ STS: Final = Service("sts", "2011-06-15", "https://sts.amazonaws.com/doc/2011-06
 Grants = Callable[[Call, Any], Awaitable[Granted]]
 
 
-@dataclass(frozen=True, slots=True)
-class Row:
+class Row(msgspec.Struct, frozen=True):
     """One action."""
 
     name: str

@@ -80,8 +80,7 @@ class Desk:
 Grants = Callable[[Desk, Any], Granted]
 
 
-@dataclass(frozen=True, slots=True)
-class Row:
+class Row(msgspec.Struct, frozen=True):
     """One call: `METHOD /minio/admin/v3/NAME`, or `v4`; `kms/NAME` is `/minio/kms/v1/NAME`."""
 
     method: str

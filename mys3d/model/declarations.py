@@ -5,9 +5,10 @@ Law: the request pipeline decides by these declarations, and never by the name o
 
 import enum
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import urlsplit
+
+import msgspec
 
 HIDDEN: Final = "..."  # stands in the place of a secret
 
@@ -28,13 +29,12 @@ class Secrecy(enum.Enum):
     OPTIONS = enum.auto()  # of a list of NAME=VALUE, the values
 
 
-@dataclass(frozen=True, slots=True)
-class Declaration:
+class Declaration(msgspec.Struct, frozen=True):
     """The security properties of one call."""
 
     permission: str  # as policies name it
     impact: Impact
-    secrets: Mapping[str, Secrecy] = field(default_factory=dict)  # by the names that fields have on the wire
+    secrets: Mapping[str, Secrecy] = msgspec.field(default_factory=dict)  # by the names that fields have on the wire
     needs_majority: bool = True  # False: it explains an outage, so the rights that this node knows last decide
 
 

@@ -7,7 +7,6 @@ makes a node connect to a place of the caller's choice.
 import enum
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 from urllib.parse import urlsplit
@@ -39,8 +38,7 @@ class Kind(enum.StrEnum):
     REDIS = "redis"
 
 
-@dataclass(frozen=True, slots=True)
-class Form:
+class Form(msgspec.Struct, frozen=True):
     """What a kind of target takes."""
 
     schemes: tuple[str, str]  # without and with TLS

@@ -9,7 +9,6 @@ Source: ntfy, "Publishing"; Slack, "Formatting text" and "Incoming webhooks"; Di
 import enum
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Final, NamedTuple, assert_never
 from urllib.parse import urlsplit
 
@@ -67,8 +66,7 @@ def url_for(form: Format, url: str) -> str:
     return parts._replace(query="&".join([*others, "wait=true"])).geturl()
 
 
-@dataclass(frozen=True, slots=True)
-class Sender:
+class Sender(msgspec.Struct, frozen=True):
     """Who a message is from."""
 
     cluster: str  # its id

@@ -13,7 +13,6 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -54,8 +53,7 @@ class Update(msgspec.Struct, frozen=True):
     report: Report | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Directories:
+class Directories(msgspec.Struct, frozen=True):
     """The directories of a node at one moment."""
 
     mirrors: Sequence[Place]  # the current ones

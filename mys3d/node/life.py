@@ -9,10 +9,11 @@ flight, leadership is handed over, then duties and parts end.
 import time
 from collections.abc import Callable, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+import msgspec
 import structlog
 import trio
 
@@ -148,8 +149,7 @@ from mys3d.web.signpost import Signpost
 log = structlog.get_logger("mys3d.node")
 
 
-@dataclass(frozen=True, slots=True)
-class RunningNode:
+class RunningNode(msgspec.Struct, frozen=True):
     """A node that has begun to serve."""
 
     name: str

@@ -10,8 +10,8 @@ those that are committed between its last read of the row and its own commit.
 
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
-from dataclasses import dataclass
 
+import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
@@ -38,8 +38,7 @@ from mys3d.registry.transaction import Reader
 from mys3d.s3.checksums import DEFAULT, Algorithm
 
 
-@dataclass(frozen=True, slots=True)
-class Place:
+class Place(msgspec.Struct, frozen=True):
     """A key in a bucket."""
 
     bucket: BucketId
@@ -47,8 +46,7 @@ class Place:
     snapshot: Snapshot | None = None  # in which the source of a copy is; None: in the bucket as it is now
 
 
-@dataclass(frozen=True, slots=True)
-class Copy:
+class Copy(msgspec.Struct, frozen=True):
     """What to make of one source version."""
 
     target: NewObject

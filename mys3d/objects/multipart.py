@@ -7,6 +7,8 @@ and decided again.
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+import msgspec
+
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
@@ -24,8 +26,7 @@ from mys3d.registry.transaction import Reader
 from mys3d.registry.uploads import Completed
 
 
-@dataclass(frozen=True, slots=True)
-class Seen:
+class Seen(msgspec.Struct, frozen=True):
     """An upload as one snapshot has it: open with its parts by number, completed, or neither."""
 
     upload: Upload | None

@@ -6,7 +6,6 @@ access, and so can each change of the tags while it is on.
 Source: S3 API, PutBucketAbac, GetBucketAbac.
 """
 
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -31,8 +30,7 @@ _ENABLED: Final = "Enabled"
 _DISABLED: Final = "Disabled"
 
 
-@dataclass(frozen=True, slots=True)
-class AbacStatus:
+class AbacStatus(msgspec.Struct, frozen=True):
     status: Annotated[str, Element("Status")]
 
 

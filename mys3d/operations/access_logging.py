@@ -6,7 +6,6 @@ Source: S3 API, PutBucketLogging, GetBucketLogging; S3 User Guide, "Enabling Ama
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -44,32 +43,27 @@ from mys3d.s3.table import Uri, XmlBody, operation
 _SOURCES: Final = (BY_EVENT, "DeliveryTime")
 
 
-@dataclass(frozen=True, slots=True)
-class SimplePrefix:
+class SimplePrefix(msgspec.Struct, frozen=True):
     pass
 
 
-@dataclass(frozen=True, slots=True)
-class PartitionedPrefix:
+class PartitionedPrefix(msgspec.Struct, frozen=True):
     source: Annotated[str, Element("PartitionDateSource")] = "DeliveryTime"
 
 
-@dataclass(frozen=True, slots=True)
-class TargetObjectKeyFormat:
+class TargetObjectKeyFormat(msgspec.Struct, frozen=True):
     simple: Annotated[SimplePrefix | None, Element("SimplePrefix")] = None
     partitioned: Annotated[PartitionedPrefix | None, Element("PartitionedPrefix")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class LoggingEnabled:
+class LoggingEnabled(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Element("TargetBucket")]
     prefix: Annotated[str, Element("TargetPrefix")]
     grants: Annotated[AccessControlList | None, Element("TargetGrants")] = None
     keys: Annotated[TargetObjectKeyFormat, Element("TargetObjectKeyFormat")] = TargetObjectKeyFormat()
 
 
-@dataclass(frozen=True, slots=True)
-class BucketLoggingStatus:
+class BucketLoggingStatus(msgspec.Struct, frozen=True):
     enabled: Annotated[LoggingEnabled | None, Element("LoggingEnabled")] = None
 
 

@@ -10,7 +10,6 @@ User Guide, "Access control list (ACL) overview", "Controlling ownership of obje
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -183,8 +182,7 @@ def _name_of(reader: Reader, grantee: Grantee, known: Sequence[UserId]) -> str:
             return found
 
 
-@dataclass(frozen=True, slots=True)
-class GranteeElement:
+class GranteeElement(msgspec.Struct, frozen=True):
     type: Annotated[str, Attribute("xsi:type")]
     id: Annotated[str, Element("ID")] = ""
     display_name: Annotated[str, Element("DisplayName")] = ""
@@ -192,25 +190,21 @@ class GranteeElement:
     uri: Annotated[str, Element("URI")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class GrantElement:
+class GrantElement(msgspec.Struct, frozen=True):
     grantee: Annotated[GranteeElement, Element("Grantee")]
     permission: Annotated[str, Element("Permission")]
 
 
-@dataclass(frozen=True, slots=True)
-class AccessControlList:
+class AccessControlList(msgspec.Struct, frozen=True):
     grants: Annotated[tuple[GrantElement, ...], Element("Grant", limits.acl_grants_max)] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class OwnerElement:
+class OwnerElement(msgspec.Struct, frozen=True):
     id: Annotated[str, Element("ID")]
     display_name: Annotated[str, Element("DisplayName")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class AccessControlPolicy:
+class AccessControlPolicy(msgspec.Struct, frozen=True):
     owner: Annotated[OwnerElement, Element("Owner")]
     access_control_list: Annotated[AccessControlList, Element("AccessControlList")]
 
@@ -425,13 +419,11 @@ def grant_element(reader: Reader, grant: Grant) -> dict[str, xml.Node]:
     return {"Grantee": fields, "Permission": grant.permission.value}
 
 
-@dataclass(frozen=True, slots=True)
-class OwnershipRule:
+class OwnershipRule(msgspec.Struct, frozen=True):
     object_ownership: Annotated[str, Element("ObjectOwnership")]
 
 
-@dataclass(frozen=True, slots=True)
-class OwnershipControls:
+class OwnershipControls(msgspec.Struct, frozen=True):
     rules: Annotated[tuple[OwnershipRule, ...], Element("Rule")]
 
 
@@ -497,8 +489,7 @@ def _ownership(request: OwnershipControls) -> Ownership:
     return Ownership(texts[0])
 
 
-@dataclass(frozen=True, slots=True)
-class PublicAccessBlockConfiguration:
+class PublicAccessBlockConfiguration(msgspec.Struct, frozen=True):
     block_acls: Annotated[bool, Element("BlockPublicAcls")] = False
     ignore_acls: Annotated[bool, Element("IgnorePublicAcls")] = False
     block_policy: Annotated[bool, Element("BlockPublicPolicy")] = False

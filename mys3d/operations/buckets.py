@@ -5,7 +5,6 @@ bucket with versioning can be suspended, and keeps its existing versions.
 Source: S3 API, CreateBucket, ListBuckets, HeadBucket, DeleteBucket, GetBucketLocation, PutBucketVersioning.
 """
 
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -44,20 +43,17 @@ from mys3d.s3.schema import Element
 from mys3d.s3.table import Header, Query, Uri, XmlBody, operation
 
 
-@dataclass(frozen=True, slots=True)
-class LocationInfo:
+class LocationInfo(msgspec.Struct, frozen=True):
     name: Annotated[str, Element("Name")] = ""
     type: Annotated[str, Element("Type")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class BucketInfo:
+class BucketInfo(msgspec.Struct, frozen=True):
     data_redundancy: Annotated[str, Element("DataRedundancy")] = ""
     type: Annotated[str, Element("Type")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class CreateBucketConfiguration:
+class CreateBucketConfiguration(msgspec.Struct, frozen=True):
     location_constraint: Annotated[str, Element("LocationConstraint")] = ""
     location: Annotated[LocationInfo, Element("Location")] = LocationInfo()
     bucket: Annotated[BucketInfo, Element("Bucket")] = BucketInfo()
@@ -417,8 +413,7 @@ def _page(
     return fitting[:limit], len(fitting) > limit
 
 
-@dataclass(frozen=True, slots=True)
-class VersioningConfiguration:
+class VersioningConfiguration(msgspec.Struct, frozen=True):
     mfa_delete: Annotated[str | None, Element("MfaDelete")] = None
     status: Annotated[str, Element("Status")] = ""
 

@@ -6,7 +6,6 @@ Source: S3 API, PutBucketMetricsConfiguration, ListBucketMetricsConfigurations a
 """
 
 import re
-from dataclasses import dataclass
 from typing import Annotated, Any, Final, Protocol, TypeVar
 
 import msgspec
@@ -105,20 +104,17 @@ async def delete(call: Call, request: OfOne, kind: Document[Any]) -> Response:
     return Response(204)
 
 
-@dataclass(frozen=True, slots=True)
-class Tag:
+class Tag(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")]
     value: Annotated[str, Element("Value")]
 
 
-@dataclass(frozen=True, slots=True)
-class And:
+class And(msgspec.Struct, frozen=True):
     prefix: Annotated[str | None, Element("Prefix")] = None
     tags: Annotated[tuple[Tag, ...], Element("Tag", limits.object_tags_max)] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Filter:
+class Filter(msgspec.Struct, frozen=True):
     """Which objects are meant."""
 
     prefix: Annotated[str | None, Element("Prefix")] = None
@@ -127,32 +123,27 @@ class Filter:
 
 
 # --- analytics ---------------------------------------------------------------------------------------------------
-@dataclass(frozen=True, slots=True)
-class AnalyticsBucket:
+class AnalyticsBucket(msgspec.Struct, frozen=True):
     format: Annotated[str, Element("Format")]
     bucket: Annotated[str, Element("Bucket")]
     account: Annotated[str | None, Element("BucketAccountId")] = None
     prefix: Annotated[str | None, Element("Prefix")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class AnalyticsDestination:
+class AnalyticsDestination(msgspec.Struct, frozen=True):
     bucket: Annotated[AnalyticsBucket, Element("S3BucketDestination")]
 
 
-@dataclass(frozen=True, slots=True)
-class DataExport:
+class DataExport(msgspec.Struct, frozen=True):
     version: Annotated[str, Element("OutputSchemaVersion")]
     destination: Annotated[AnalyticsDestination, Element("Destination")]
 
 
-@dataclass(frozen=True, slots=True)
-class StorageClassAnalysis:
+class StorageClassAnalysis(msgspec.Struct, frozen=True):
     export: Annotated[DataExport | None, Element("DataExport")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class AnalyticsConfiguration:
+class AnalyticsConfiguration(msgspec.Struct, frozen=True):
     """LIMIT: it is stored and returned. Nothing is analysed: storage classes are labels, so none is cheaper."""
 
     id: Annotated[str, Element("Id")]
@@ -203,14 +194,12 @@ async def delete_bucket_analytics_configuration(call: Call, request: DeleteBucke
 
 
 # --- storage tiers -----------------------------------------------------------------------------------------------
-@dataclass(frozen=True, slots=True)
-class Tiering:
+class Tiering(msgspec.Struct, frozen=True):
     days: Annotated[int, Element("Days")]
     tier: Annotated[str, Element("AccessTier")]
 
 
-@dataclass(frozen=True, slots=True)
-class IntelligentTieringConfiguration:
+class IntelligentTieringConfiguration(msgspec.Struct, frozen=True):
     """LIMIT: it is stored and returned. No object is archived: all are read at once, whatever their class."""
 
     id: Annotated[str, Element("Id")]
@@ -278,21 +267,18 @@ async def delete_bucket_intelligent_tiering_configuration(
 
 
 # --- metrics -----------------------------------------------------------------------------------------------------
-@dataclass(frozen=True, slots=True)
-class MetricsAnd(And):
+class MetricsAnd(And, frozen=True):
     access_point: Annotated[str | None, Element("AccessPointArn")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class MetricsFilter:
+class MetricsFilter(msgspec.Struct, frozen=True):
     prefix: Annotated[str | None, Element("Prefix")] = None
     tag: Annotated[Tag | None, Element("Tag")] = None
     access_point: Annotated[str | None, Element("AccessPointArn")] = None  # there are none, so it fits no request
     both: Annotated[MetricsAnd | None, Element("And")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class MetricsConfiguration:
+class MetricsConfiguration(msgspec.Struct, frozen=True):
     """LIMIT: it is stored and returned. Metrics have no labels that users choose, so /metrics does not know it."""
 
     id: Annotated[str, Element("Id")]

@@ -9,8 +9,9 @@ Source: S3 Control API, ListTagsForResource, TagResource, UntagResource.
 
 import re
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 from typing import Annotated, Final, NamedTuple
+
+import msgspec
 
 from mys3d import limits
 from mys3d.api import pipeline
@@ -60,8 +61,7 @@ _BY_METHOD: Final[Mapping[str, _Action]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class TagResourceRequest:
+class TagResourceRequest(msgspec.Struct, frozen=True):
     tags: Annotated[Tags, Element("Tags")]
 
 

@@ -4,7 +4,6 @@ Law: a request without an Origin costs nothing here; one with it costs the rows 
 Source: S3 API, PutBucketCors, GetBucketCors, DeleteBucketCors; S3 User Guide, "Using cross-origin resource sharing".
 """
 
-from dataclasses import dataclass
 from typing import Annotated
 
 import msgspec
@@ -28,8 +27,7 @@ from mys3d.s3.table import Uri, XmlBody, operation
 from mys3d.s3.uri import Target
 
 
-@dataclass(frozen=True, slots=True)
-class CORSRule:
+class CORSRule(msgspec.Struct, frozen=True):
     methods: Annotated[tuple[str, ...], Element("AllowedMethod")]
     origins: Annotated[tuple[str, ...], Element("AllowedOrigin")]
     headers: Annotated[tuple[str, ...], Element("AllowedHeader")] = ()
@@ -38,8 +36,7 @@ class CORSRule:
     id: Annotated[str, Element("ID")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class CORSConfiguration:
+class CORSConfiguration(msgspec.Struct, frozen=True):
     rules: Annotated[tuple[CORSRule, ...], Element("CORSRule")]
 
 

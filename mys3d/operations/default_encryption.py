@@ -5,7 +5,6 @@ so in its row, so that others look nothing up.
 Source: S3 API, PutBucketEncryption, GetBucketEncryption, DeleteBucketEncryption.
 """
 
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -27,19 +26,16 @@ _NONE: Final = "NONE"
 _CUSTOMER: Final = "SSE-C"
 
 
-@dataclass(frozen=True, slots=True)
-class ApplyByDefault:
+class ApplyByDefault(msgspec.Struct, frozen=True):
     algorithm: Annotated[str, Element("SSEAlgorithm")]
     key_id: Annotated[str | None, Element("KMSMasterKeyID")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class BlockedEncryptionTypes:
+class BlockedEncryptionTypes(msgspec.Struct, frozen=True):
     types: Annotated[tuple[str, ...], Element("EncryptionType", 2)] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class EncryptionRule:
+class EncryptionRule(msgspec.Struct, frozen=True):
     """Of a bucket: what objects get, whether one key wraps those of many, and what is refused."""
 
     apply: Annotated[ApplyByDefault | None, Element("ApplyServerSideEncryptionByDefault")] = None
@@ -47,8 +43,7 @@ class EncryptionRule:
     blocked: Annotated[BlockedEncryptionTypes | None, Element("BlockedEncryptionTypes")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class ServerSideEncryptionConfiguration:
+class ServerSideEncryptionConfiguration(msgspec.Struct, frozen=True):
     rules: Annotated[tuple[EncryptionRule, ...], Element("Rule", 1)] = ()
 
 

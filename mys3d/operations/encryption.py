@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Final, Protocol
 
+import msgspec
+
 from mys3d import limits
 from mys3d.auth import data_keys
 from mys3d.auth.data_keys import KEY_BYTES, DataKey, KeyRefused, NoSuchKey, WrongCustomerKey
@@ -276,8 +278,7 @@ class _SourceKeyed(Protocol):
     def source_customer_key_md5(self) -> str | None: ...
 
 
-@dataclass(frozen=True, slots=True)
-class _SourceKey:
+class _SourceKey(msgspec.Struct, frozen=True):
     customer_algorithm: str | None
     customer_key: str | None
     customer_key_md5: str | None

@@ -4,8 +4,9 @@ Law: a configuration that changed gets a list soon, whenever the last one was ma
 Source: S3 API, PutBucketInventoryConfiguration, ListBucketInventoryConfigurations.
 """
 
-from dataclasses import fields
 from typing import Annotated, Final
+
+from msgspec.structs import fields
 
 from mys3d import limits
 from mys3d.duties.buckets.inventories import INVENTORIES, RUNS, Inventory, needs_of

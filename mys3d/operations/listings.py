@@ -7,7 +7,6 @@ Source: S3 API, ListObjectsV2, ListObjects, ListObjectVersions, ListMultipartUpl
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from functools import partial
 from itertools import repeat
 from operator import add, attrgetter
@@ -122,8 +121,7 @@ async def list_objects_v1(call: Call, request: ListObjects) -> Response:
     return _object_list(call, bucket, tree, page)
 
 
-@dataclass(frozen=True, slots=True)
-class _ObjectRows:
+class _ObjectRows(msgspec.Struct, frozen=True):
     """One page whose rows are finished XML."""
 
     rows: list[bytes]
@@ -339,8 +337,7 @@ async def list_object_versions(call: Call, request: ListObjectVersions) -> Respo
     return Response(200, [XML_TYPE], xml.write_around("ListVersionsResult", tree, page.rows))
 
 
-@dataclass(frozen=True, slots=True)
-class _VersionRows:
+class _VersionRows(msgspec.Struct, frozen=True):
     """One page whose rows are finished XML."""
 
     rows: bytes

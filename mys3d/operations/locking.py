@@ -6,7 +6,6 @@ Source: S3 API, PutObjectLockConfiguration, PutObjectRetention, PutObjectLegalHo
 """
 
 import re
-from dataclasses import dataclass
 from typing import Annotated, Final, Protocol
 
 import msgspec
@@ -47,29 +46,25 @@ _OFF: Final = "OFF"
 _NOT_LOCKABLE: Final = Message("s3.not-lockable")
 
 
-@dataclass(frozen=True, slots=True)
-class EventHoldDuration:
+class EventHoldDuration(msgspec.Struct, frozen=True):
     """LIMIT: how long an object stays after an event. It is refused: no event ends a hold here."""
 
     days: Annotated[str | None, Element("Days")] = None
     years: Annotated[str | None, Element("Years")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class DefaultRetention:
+class DefaultRetention(msgspec.Struct, frozen=True):
     mode: Annotated[str, Element("Mode")] = ""
     days: Annotated[str | None, Element("Days")] = None
     years: Annotated[str | None, Element("Years")] = None
     event_hold: Annotated[EventHoldDuration | None, Element("DefaultEventHold")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectLockRule:
+class ObjectLockRule(msgspec.Struct, frozen=True):
     retention: Annotated[DefaultRetention | None, Element("DefaultRetention")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectLockConfiguration:
+class ObjectLockConfiguration(msgspec.Struct, frozen=True):
     enabled: Annotated[str, Element("ObjectLockEnabled")] = ""
     rule: Annotated[ObjectLockRule | None, Element("Rule")] = None
 
@@ -143,8 +138,7 @@ async def get_object_lock_configuration(call: Call, request: GetObjectLockConfig
     return Response(200, [XML_TYPE], xml.write("ObjectLockConfiguration", tree))
 
 
-@dataclass(frozen=True, slots=True)
-class Retention:
+class Retention(msgspec.Struct, frozen=True):
     mode: Annotated[str, Element("Mode")] = ""
     until: Annotated[str, Element("RetainUntilDate")] = ""
     event_hold: Annotated[str, Element("EventHold")] = ""
@@ -198,8 +192,7 @@ async def get_object_retention(call: Call, request: GetObjectRetention) -> Respo
     return Response(200, [XML_TYPE], xml.write("Retention", tree))
 
 
-@dataclass(frozen=True, slots=True)
-class LegalHold:
+class LegalHold(msgspec.Struct, frozen=True):
     status: Annotated[str, Element("Status")] = ""
 
 

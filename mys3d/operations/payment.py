@@ -7,7 +7,6 @@ Source: S3 API, PutBucketRequestPayment, PutBucketAccelerateConfiguration; S3 Us
 purpose buckets", "Configuring fast, secure file transfers using Amazon S3 Transfer Acceleration".
 """
 
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -28,8 +27,7 @@ _REQUESTER: Final = "Requester"
 _OWNER: Final = "BucketOwner"
 
 
-@dataclass(frozen=True, slots=True)
-class RequestPaymentConfiguration:
+class RequestPaymentConfiguration(msgspec.Struct, frozen=True):
     payer: Annotated[str, Element("Payer")]
 
 
@@ -65,8 +63,7 @@ async def get_bucket_request_payment(call: Call, request: GetBucketRequestPaymen
     return Response(200, [XML_TYPE], xml.write("RequestPaymentConfiguration", {"Payer": payer}))
 
 
-@dataclass(frozen=True, slots=True)
-class AccelerateConfiguration:
+class AccelerateConfiguration(msgspec.Struct, frozen=True):
     status: Annotated[str, Element("Status")] = ""
 
 

@@ -8,7 +8,6 @@ Source: S3 API, DeleteObject, DeleteObjects.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Annotated, Final
 
 import msgspec
@@ -107,8 +106,7 @@ def _size_given(text: str | None) -> int | None:
 _SIZE_DIGITS_MAX: Final = 18  # below 2^63, and far above any object
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectIdentifier:
+class ObjectIdentifier(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")]
     version_id: Annotated[str | None, Element("VersionId")] = None
     etag: Annotated[str | None, Element("ETag")] = None
@@ -116,8 +114,7 @@ class ObjectIdentifier:
     size: Annotated[int | None, Element("Size")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Delete:
+class Delete(msgspec.Struct, frozen=True):
     objects: Annotated[tuple[ObjectIdentifier, ...], Element("Object", limits.delete_keys_max)]
     quiet: Annotated[bool, Element("Quiet")] = False
 

@@ -4,7 +4,6 @@ Law: only the wrapping of the data key changes. The version keeps its id, date, 
 Source: S3 API, UpdateObjectEncryption.
 """
 
-from dataclasses import dataclass
 from typing import Annotated
 
 import msgspec
@@ -25,14 +24,12 @@ from mys3d.s3.schema import Element
 from mys3d.s3.table import Query, Uri, XmlBody, operation
 
 
-@dataclass(frozen=True, slots=True)
-class SSEKMSEncryption:
+class SSEKMSEncryption(msgspec.Struct, frozen=True):
     key_id: Annotated[str, Element("KMSKeyArn")]
     has_bucket_key: Annotated[bool, Element("BucketKeyEnabled")] = False
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectEncryption:
+class ObjectEncryption(msgspec.Struct, frozen=True):
     kms: Annotated[SSEKMSEncryption | None, Element("SSE-KMS")] = None
 
 

@@ -4,7 +4,6 @@ Law: tags are stored and shown sorted by key; they change nothing else of an obj
 Source: S3 API, PutBucketTagging, PutObjectTagging and their kin.
 """
 
-from dataclasses import dataclass
 from typing import Annotated
 
 import msgspec
@@ -35,19 +34,16 @@ from mys3d.s3.table import Query, Uri, XmlBody, operation
 from mys3d.s3.tags import TagSet
 
 
-@dataclass(frozen=True, slots=True)
-class Tag:
+class Tag(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")]
     value: Annotated[str, Element("Value")]
 
 
-@dataclass(frozen=True, slots=True)
-class Tags:
+class Tags(msgspec.Struct, frozen=True):
     tags: Annotated[tuple[Tag, ...], Element("Tag")] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Tagging:
+class Tagging(msgspec.Struct, frozen=True):
     tag_set: Annotated[Tags, Element("TagSet")] = Tags()
 
 

@@ -123,8 +123,7 @@ async def abort_multipart_upload(call: Call, request: AbortMultipartUpload) -> R
     return Response(204)
 
 
-@dataclass(frozen=True, slots=True)
-class OpenUpload:
+class OpenUpload(msgspec.Struct, frozen=True):
     """An upload that a client named by its whole id."""
 
     bucket: BucketId
@@ -207,8 +206,7 @@ def _check_algorithm(upload: Upload, promised: Promises) -> None:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class CompletedPart:
+class CompletedPart(msgspec.Struct, frozen=True):
     part_number: Annotated[int, Element("PartNumber")]
     etag: Annotated[str, Element("ETag")]
     crc32: Annotated[str | None, Element("ChecksumCRC32")] = None
@@ -227,8 +225,7 @@ class CompletedPart:
         return _given(self)
 
 
-@dataclass(frozen=True, slots=True)
-class CompletedMultipartUpload:
+class CompletedMultipartUpload(msgspec.Struct, frozen=True):
     parts: Annotated[tuple[CompletedPart, ...], Element("Part", limits.parts_max)] = ()
 
 

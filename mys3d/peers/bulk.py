@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 from blake3 import blake3
 
 from mys3d.peers.frames import HEAD, Frame, Kind, head
@@ -94,8 +95,7 @@ def _head_bytes(kind: int, payload: Buffer) -> int | None:
     return PUSH_HEAD.size if kind == Kind.PUSH else None
 
 
-@dataclass(frozen=True, slots=True)
-class Bulk:
+class Bulk(msgspec.Struct, frozen=True):
     """`buffers` hold large frames. `has_plain`: send blobs over 64 KiB unencrypted to peers with the same setting."""
 
     buffers: Buffers

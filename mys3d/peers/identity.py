@@ -117,8 +117,7 @@ class Identity:
         return changed
 
 
-@dataclass(frozen=True, slots=True)
-class Membership:
+class Membership(msgspec.Struct, frozen=True):
     """The content of a new directory: created for a new cluster, or received with a grant."""
 
     cluster_id: bytes
@@ -129,7 +128,7 @@ class Membership:
     authority: Authority
     certificate: bytes  # PEM
     key: bytes
-    certificates: dict[NodeId, bytes] = field(default_factory=dict)  # of known members, DER
+    certificates: dict[NodeId, bytes] = msgspec.field(default_factory=dict)  # of known members, DER
 
 
 def exists(directory: Path) -> bool:

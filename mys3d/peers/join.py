@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
+import msgspec
 import structlog
 import trio
 
@@ -40,8 +41,7 @@ _NO_WITNESSES: Final = "at `$.capacity_bytes`"  # in the words with which 0.1 an
 log = structlog.get_logger("mys3d.peers")
 
 
-@dataclass(frozen=True, slots=True)
-class Token:
+class Token(msgspec.Struct, frozen=True):
     """What `mys3d token` prints: the authority to trust, the secret, and the address of a member."""
 
     pin: str  # SHA-256 of the authority's certificate, hex

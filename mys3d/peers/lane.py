@@ -6,10 +6,10 @@ is not silent while a ping is still on its way to it, behind other frames that a
 """
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from random import Random
 from typing import Final, TypeVar
 
+import msgspec
 import structlog
 import trio
 
@@ -32,8 +32,7 @@ log = structlog.get_logger("mys3d.peers")
 _SMOOTHING: Final = 0.125  # RFC 6298 section 2, the round trip estimate of TCP
 
 
-@dataclass(frozen=True, slots=True)
-class _Session:
+class _Session(msgspec.Struct, frozen=True):
     connection: Connection
     calls: Calls
 

@@ -7,9 +7,9 @@ belong to two copies of a whole cluster, and neither may stop the other.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 import trio
 
 from mys3d.model.lineage import Lineage, Mark
@@ -19,8 +19,7 @@ from mys3d.peers.messages import Provenance
 RUNS_ELSEWHERE: Final = "runs-elsewhere"  # the reason of a refusal whose message is the address of the original
 
 
-@dataclass(frozen=True, slots=True)
-class Refutation:
+class Refutation(msgspec.Struct, frozen=True):
     """A peer's proof that this node is a copy."""
 
     peer: NodeId

@@ -10,7 +10,6 @@ import binascii
 import re
 from base64 import b64decode
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
@@ -38,8 +37,7 @@ _FOLDED_CHARS_MAX: Final = 3  # that `casefold` makes of one
 Value = Pattern | float | bool | bytes | IPv4Network | IPv6Network
 
 
-@dataclass(frozen=True, slots=True)
-class Operator:
+class Operator(msgspec.Struct, frozen=True):
     """`read` takes a value of the policy and whether it may have variables, and raises ValueError; `compare` holds a
     value of the request against it."""
 

@@ -330,8 +330,7 @@ class Peers(ObjectPeers, ChainPeers, Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class JoinAdmission:
+class JoinAdmission(msgspec.Struct, frozen=True):
     """What a node that was admitted needs to find the others."""
 
     cluster_id: bytes

@@ -5,6 +5,8 @@ Invariant: these records travel between releases as maps, so a new field has a d
 
 from dataclasses import dataclass, field
 
+import msgspec
+
 from mys3d.model.body import Unfound
 from mys3d.model.directories import DirectoryUsage, DiskCopies
 from mys3d.model.members import Member, SingleCopies
@@ -15,8 +17,7 @@ from mys3d.ports.shards import CodingStatus
 from mys3d.runtime.meters import Garbage, Traffic, Work
 
 
-@dataclass(frozen=True, slots=True)
-class Compared:
+class Compared(msgspec.Struct, frozen=True):
     """How a node named a stretch of its rows, as they were after the entry `index`."""
 
     index: LogIndex

@@ -1,7 +1,8 @@
 """The lanes between members, as Raft uses them.        Floor: ports. Called by: consensus; kept by: peers."""
 
-from dataclasses import dataclass
 from typing import NamedTuple, Protocol
+
+import msgspec
 
 from mys3d.model.names import LogIndex, NodeId
 
@@ -13,8 +14,7 @@ class SnapshotFile(NamedTuple):
     length: int
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotOffer:
+class SnapshotOffer(msgspec.Struct, frozen=True):
     """A frozen copy of the registry that a node keeps ready while other nodes fetch pieces of it."""
 
     id: int

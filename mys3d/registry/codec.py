@@ -5,7 +5,6 @@ Encoding: msgpack arrays (msgspec), a format number first; docs/formats/registry
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from operator import attrgetter
 from typing import Final, Generic, TypeVar
 
@@ -105,8 +104,7 @@ def _shortened(record: msgspec.Struct, count: int) -> list[object]:
     return [getattr(record, name) for name in names[:stop]]
 
 
-@dataclass(frozen=True, slots=True)
-class RowDecoder(Generic[T]):
+class RowDecoder(msgspec.Struct, Generic[T], frozen=True):
     """The decoder of one kind of record. Rows are our own writing: a row that does not decode is damage."""
 
     kind: str

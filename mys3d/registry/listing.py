@@ -5,7 +5,6 @@ or versions it hides. Source: S3 API, ListObjectsV2, ListObjectVersions.
 """
 
 from collections.abc import Callable, Generator, Iterator
-from dataclasses import dataclass
 from itertools import islice
 from typing import Final, NamedTuple, TypeVar
 
@@ -30,8 +29,7 @@ class Entry(msgspec.Struct, frozen=True, gc=False):
     is_latest: bool = True
 
 
-@dataclass(frozen=True, slots=True)
-class Page:
+class Page(msgspec.Struct, frozen=True):
     """Entries and common prefixes, each in key order. `next_after` is where the next page starts: give it as
     `start_after`. Empty: this is the last page."""
 
@@ -236,16 +234,14 @@ def _until_seek(rows: Iterator[tuple[bytes, Row]], fold: Fold) -> Generator[tupl
     return None
 
 
-@dataclass(frozen=True, slots=True)
-class Marker:
+class Marker(msgspec.Struct, frozen=True):
     """Where a page begins: after all uploads to `key`, or after `upload` of them. An empty key: at the start."""
 
     key: str = ""
     upload: UploadId | None = None  # None: after all of the key
 
 
-@dataclass(frozen=True, slots=True)
-class UploadEntry:
+class UploadEntry(msgspec.Struct, frozen=True):
     """One open upload of a list."""
 
     key: ObjectKey
@@ -253,8 +249,7 @@ class UploadEntry:
     record: Upload
 
 
-@dataclass(frozen=True, slots=True)
-class UploadPage:
+class UploadPage(msgspec.Struct, frozen=True):
     """Uploads and common prefixes, each in order. `following` None: this is the last page."""
 
     entries: tuple[UploadEntry, ...]

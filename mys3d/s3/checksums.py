@@ -8,8 +8,9 @@ Source: S3 User Guide, "Checking object integrity"; the ten algorithms of the S3
 import base64
 import hmac
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.model.objects import Checksum
@@ -18,8 +19,7 @@ from mys3d.s3.encoding import decode_base64
 HEADER_PREFIX: Final = "x-amz-checksum-"
 
 
-@dataclass(frozen=True, slots=True)
-class Algorithm:
+class Algorithm(msgspec.Struct, frozen=True):
     """One algorithm: its name in XML, its length in bytes, and the checksum types of an upload in parts."""
 
     name: str
@@ -69,8 +69,7 @@ _TRY_AGAIN: Final = "Please try again with any of the valid types"
 DEFAULT: Final = ALGORITHMS["CRC64NVME"]  # S3 computes this one when the client declares none
 
 
-@dataclass(frozen=True, slots=True)
-class Expected:
+class Expected(msgspec.Struct, frozen=True):
     """What a request promises about its bytes."""
 
     algorithm: Algorithm

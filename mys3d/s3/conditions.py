@@ -12,7 +12,6 @@ Source: RFC 9110, 14.1.2 and 14.2; S3 API, GetObject ("doesn't support retrievin
 
 import enum
 import re
-from dataclasses import dataclass
 from typing import Final
 
 import msgspec
@@ -90,8 +89,7 @@ def is_same(if_range: str, etag: str, modified_at: Instant) -> bool:
     return if_range.strip().strip('"') == etag  # a weak tag never matches
 
 
-@dataclass(frozen=True, slots=True)
-class Range:
+class Range(msgspec.Struct, frozen=True):
     """Bytes [start, stop) of an object."""
 
     start: int

@@ -6,8 +6,9 @@ Source: S3 API, CopyObject and UploadPartCopy, x-amz-copy-source.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.s3 import uri
@@ -17,8 +18,7 @@ _VERSION: Final = "?versionId="
 _SCHEMES: Final = ("http:", "https:")
 
 
-@dataclass(frozen=True, slots=True)
-class CopySource:
+class CopySource(msgspec.Struct, frozen=True):
     """The names in a copy source. Nothing has been looked up yet."""
 
     bucket: str

@@ -7,8 +7,9 @@ Source: S3 API Reference, "Error responses", list of error codes.
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, S3Error, message_of
@@ -16,8 +17,7 @@ from mys3d.messages import Message
 from mys3d.s3 import xml
 
 
-@dataclass(frozen=True, slots=True)
-class Kind:
+class Kind(msgspec.Struct, frozen=True):
     """One entry of the catalogue."""
 
     status: int

@@ -13,7 +13,6 @@ import enum
 import hmac
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
 
 import msgspec
@@ -185,8 +184,7 @@ def too_long() -> S3Error:
     return S3Error("MaxPostPreDataLengthExceededError", MaxPostPreDataLengthBytes=str(limits.form_head_bytes_max))
 
 
-@dataclass(frozen=True, slots=True)
-class Condition:
+class Condition(msgspec.Struct, frozen=True):
     """What one field must contain."""
 
     kind: str  # "eq" or "starts-with"
@@ -202,8 +200,7 @@ class Condition:
         return found.startswith(self.value)
 
 
-@dataclass(frozen=True, slots=True)
-class Policy:
+class Policy(msgspec.Struct, frozen=True):
     expires_at: Instant
     conditions: tuple[Condition, ...]
     bytes_min: int

@@ -6,8 +6,9 @@ Source: S3 API, PutObjectAcl, `x-amz-grant-read`: "You specify each grantee as a
 
 import enum
 import re
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
@@ -20,8 +21,7 @@ class Kind(enum.Enum):
     GROUP = "uri"
 
 
-@dataclass(frozen=True, slots=True)
-class Grantee:
+class Grantee(msgspec.Struct, frozen=True):
     """How a grantee is named: a canonical user id, an e-mail address, or the URI of a group."""
 
     kind: Kind

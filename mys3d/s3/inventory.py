@@ -10,10 +10,11 @@ Source: S3 API, PutBucketInventoryConfiguration; S3 User Guide, "Cataloging and 
 import json
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Annotated, Final, NamedTuple
 from urllib.parse import quote
+
+import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.messages import Message
@@ -33,24 +34,20 @@ FREQUENCIES: Final = {"Daily": 1, "Weekly": 7}  # days
 _ALL: Final = "All"
 
 
-@dataclass(frozen=True, slots=True)
-class SSES3:
+class SSES3(msgspec.Struct, frozen=True):
     pass
 
 
-@dataclass(frozen=True, slots=True)
-class SSEKMS:
+class SSEKMS(msgspec.Struct, frozen=True):
     key_id: Annotated[str, Element("KeyId")]
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryEncryption:
+class InventoryEncryption(msgspec.Struct, frozen=True):
     s3: Annotated[SSES3 | None, Element("SSE-S3")] = None
     kms: Annotated[SSEKMS | None, Element("SSE-KMS")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryBucket:
+class InventoryBucket(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Element("Bucket")]  # its ARN
     format: Annotated[str, Element("Format")]
     account: Annotated[str | None, Element("AccountId")] = None
@@ -71,28 +68,23 @@ class InventoryBucket:
         return DefaultEncryption(Method.NAMED, self.encryption.kms.key_id).wanted()
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryDestination:
+class InventoryDestination(msgspec.Struct, frozen=True):
     bucket: Annotated[InventoryBucket, Element("S3BucketDestination")]
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryFilter:
+class InventoryFilter(msgspec.Struct, frozen=True):
     prefix: Annotated[str, Element("Prefix")]
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryFields:
+class InventoryFields(msgspec.Struct, frozen=True):
     names: Annotated[tuple[str, ...], Element("Field")] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class InventorySchedule:
+class InventorySchedule(msgspec.Struct, frozen=True):
     frequency: Annotated[str, Element("Frequency")]
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryConfiguration:
+class InventoryConfiguration(msgspec.Struct, frozen=True):
     id: Annotated[str, Element("Id")]
     destination: Annotated[InventoryDestination, Element("Destination")]
     is_enabled: Annotated[bool, Element("IsEnabled")]

@@ -7,10 +7,10 @@ Source: S3 API, PutBucketLifecycleConfiguration, PutBucketLifecycle.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import pairwise
 from typing import Annotated, Final
 
+import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
@@ -26,59 +26,49 @@ _KEPT_MAX: Final = 100  # S3 API, NewerNoncurrentVersions
 _DAYS_MAX: Final = 1_000_000  # the date that they lead to has a year of four digits
 
 
-@dataclass(frozen=True, slots=True)
-class Tag:
+class Tag(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")]
     value: Annotated[str, Element("Value")] = ""  # minio-go leaves an empty one out
 
 
-@dataclass(frozen=True, slots=True)
-class Conditions:
+class Conditions(msgspec.Struct, frozen=True):
     prefix: Annotated[str | None, Element("Prefix")] = None
     tags: Annotated[tuple[Tag, ...], Element("Tag", limits.object_tags_max)] = ()
     above_bytes: Annotated[int | None, Element("ObjectSizeGreaterThan")] = None
     below_bytes: Annotated[int | None, Element("ObjectSizeLessThan")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Filter(Conditions):
+class Filter(Conditions, frozen=True):
     joined: Annotated[Conditions | None, Element("And")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class When:
+class When(msgspec.Struct, frozen=True):
     date: Annotated[str | None, Element("Date")] = None
     days: Annotated[int | None, Element("Days")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Expiration(When):
+class Expiration(When, frozen=True):
     removes_markers: Annotated[bool | None, Element("ExpiredObjectDeleteMarker")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Transition(When):
+class Transition(When, frozen=True):
     storage_class: Annotated[str, Element("StorageClass")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Noncurrent:
+class Noncurrent(msgspec.Struct, frozen=True):
     days: Annotated[int | None, Element("NoncurrentDays")] = None
     kept_count: Annotated[int | None, Element("NewerNoncurrentVersions")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class NoncurrentTransition(Noncurrent):
+class NoncurrentTransition(Noncurrent, frozen=True):
     storage_class: Annotated[str, Element("StorageClass")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Abort:
+class Abort(msgspec.Struct, frozen=True):
     days: Annotated[int, Element("DaysAfterInitiation")]
 
 
-@dataclass(frozen=True, slots=True)
-class LifecycleRule:
+class LifecycleRule(msgspec.Struct, frozen=True):
     status: Annotated[str, Element("Status")]
     id: Annotated[str, Element("ID")] = ""
     prefix: Annotated[str | None, Element("Prefix")] = None
@@ -92,8 +82,7 @@ class LifecycleRule:
     abort: Annotated[Abort | None, Element("AbortIncompleteMultipartUpload")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class LifecycleConfiguration:
+class LifecycleConfiguration(msgspec.Struct, frozen=True):
     rules: Annotated[tuple[LifecycleRule, ...], Element("Rule", limits.lifecycle_rules_max)]
 
 

@@ -8,10 +8,11 @@ filtering".
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import combinations
 from typing import Annotated, Final
 from urllib.parse import unquote_plus
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
@@ -28,51 +29,42 @@ _OF_AMAZON: Final = re.compile(r"arn:aws[-a-z]*:(?:sqs|sns|lambda):[^:]*:[^:]*:(
 _ID_CHARS_MAX: Final = 255
 
 
-@dataclass(frozen=True, slots=True)
-class FilterRule:
+class FilterRule(msgspec.Struct, frozen=True):
     name: Annotated[str, Element("Name")]
     value: Annotated[str, Element("Value")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class KeyFilter:
+class KeyFilter(msgspec.Struct, frozen=True):
     rules: Annotated[tuple[FilterRule, ...], Element("FilterRule")] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Filter:
+class Filter(msgspec.Struct, frozen=True):
     key: Annotated[KeyFilter, Element("S3Key")] = KeyFilter()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Entry:
+class _Entry(msgspec.Struct, frozen=True, kw_only=True):
     events: Annotated[tuple[str, ...], Element("Event")]
     id: Annotated[str, Element("Id")] = ""
     filter: Annotated[Filter, Element("Filter")] = Filter()
 
 
-@dataclass(frozen=True, slots=True)
-class ToTopic(_Entry):
+class ToTopic(_Entry, frozen=True, kw_only=True):
     arn: Annotated[str, Element("Topic")]
 
 
-@dataclass(frozen=True, slots=True)
-class ToQueue(_Entry):
+class ToQueue(_Entry, frozen=True, kw_only=True):
     arn: Annotated[str, Element("Queue")]
 
 
-@dataclass(frozen=True, slots=True)
-class ToFunction(_Entry):
+class ToFunction(_Entry, frozen=True, kw_only=True):
     arn: Annotated[str, Element("CloudFunction")]
 
 
-@dataclass(frozen=True, slots=True)
-class EventBridge:
+class EventBridge(msgspec.Struct, frozen=True):
     pass
 
 
-@dataclass(frozen=True, slots=True)
-class NotificationConfiguration:
+class NotificationConfiguration(msgspec.Struct, frozen=True):
     topics: Annotated[tuple[ToTopic, ...], Element("TopicConfiguration")] = ()
     queues: Annotated[tuple[ToQueue, ...], Element("QueueConfiguration")] = ()
     functions: Annotated[tuple[ToFunction, ...], Element("CloudFunctionConfiguration")] = ()

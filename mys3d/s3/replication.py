@@ -5,8 +5,9 @@ Source: S3 API, PutBucketReplication; MinIO adds DeleteReplication, and its clie
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Annotated, Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
@@ -20,63 +21,52 @@ ENABLED, DISABLED = "Enabled", "Disabled"
 _ID_CHARS_MAX: Final = 255  # S3 API, ReplicationRule
 
 
-@dataclass(frozen=True, slots=True)
-class Switch:
+class Switch(msgspec.Struct, frozen=True):
     status: Annotated[str, Element("Status")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Tag:
+class Tag(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")] = ""
     value: Annotated[str | None, Element("Value")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class And:
+class And(msgspec.Struct, frozen=True):
     prefix: Annotated[str | None, Element("Prefix")] = None
     tags: Annotated[tuple[Tag, ...], Element("Tag", limits.object_tags_max)] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Filter:
+class Filter(msgspec.Struct, frozen=True):
     prefix: Annotated[str | None, Element("Prefix")] = None
     tag: Annotated[Tag, Element("Tag")] = Tag()
     both: Annotated[And, Element("And")] = And()
 
 
-@dataclass(frozen=True, slots=True)
-class Criteria:
+class Criteria(msgspec.Struct, frozen=True):
     kms: Annotated[Switch, Element("SseKmsEncryptedObjects")] = Switch()
     replica_changes: Annotated[Switch, Element("ReplicaModifications")] = Switch()
 
 
-@dataclass(frozen=True, slots=True)
-class Minutes:
+class Minutes(msgspec.Struct, frozen=True):
     minutes: Annotated[int | None, Element("Minutes")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Deadline(Switch):
+class Deadline(Switch, frozen=True):
     time: Annotated[Minutes | None, Element("Time")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Metrics(Switch):
+class Metrics(Switch, frozen=True):
     threshold: Annotated[Minutes | None, Element("EventThreshold")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Translation:
+class Translation(msgspec.Struct, frozen=True):
     owner: Annotated[str, Element("Owner")]
 
 
-@dataclass(frozen=True, slots=True)
-class Encryption:
+class Encryption(msgspec.Struct, frozen=True):
     key_id: Annotated[str, Element("ReplicaKmsKeyID")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Destination:
+class Destination(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Element("Bucket")]
     account: Annotated[str, Element("Account")] = ""
     storage_class: Annotated[str, Element("StorageClass")] = ""
@@ -86,8 +76,7 @@ class Destination:
     metrics: Annotated[Metrics, Element("Metrics")] = Metrics()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Rule:
+class Rule(msgspec.Struct, frozen=True, kw_only=True):
     id: Annotated[str, Element("ID")] = ""
     priority: Annotated[int | None, Element("Priority")] = None
     prefix: Annotated[str | None, Element("Prefix")] = None  # of the first form of this document
@@ -100,8 +89,7 @@ class Rule:
     deletes: Annotated[Switch, Element("DeleteReplication")] = Switch()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ReplicationConfiguration:
+class ReplicationConfiguration(msgspec.Struct, frozen=True, kw_only=True):
     role: Annotated[str | None, Element("Role")] = None  # stored only: a target has its own credentials
     rules: Annotated[tuple[Rule, ...], Element("Rule")]
 

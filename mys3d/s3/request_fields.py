@@ -9,8 +9,9 @@ Source: botocore 1.44.5, minio-go 7.4.1, minio-py 7.2.20, mc of 2025.
 
 import enum
 from collections.abc import Callable, Container, Iterator, Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.messages import Message
@@ -25,8 +26,7 @@ class Kind(enum.StrEnum):
     FORM = "form field"
 
 
-@dataclass(frozen=True, slots=True)
-class Entry:
+class Entry(msgspec.Struct, frozen=True):
     """Fields that are treated alike.
 
     Headers are in lower case. `*` ends a prefix. An element stands for everything inside it too.

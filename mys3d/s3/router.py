@@ -7,8 +7,9 @@ Source: the S3 model of botocore 1.44.5 (116 operations) and the S3 API Referenc
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.s3 import request_fields
@@ -153,8 +154,7 @@ _OF_OBJECT_LISTS: Final = frozenset({"delimiter", "encoding-type", "list-type"})
 _COPY_SOURCE: Final = "x-amz-copy-source"
 
 
-@dataclass(frozen=True, slots=True)
-class Route:
+class Route(msgspec.Struct, frozen=True):
     """How one operation is recognised."""
 
     method: str

@@ -4,17 +4,18 @@ Law: a document is checked against its record while it is parsed, and parsing en
 is built that has no place in a record, so each byte of a document costs a bounded number of bytes of memory. White
 space between elements is ignored, and so is the namespace of an element; in a leaf every byte counts.
 
-A record is a frozen dataclass. Each field is annotated `Annotated[X, Element("Name")]`, where X is `str`, `int`,
+A record is a frozen struct. Each field is annotated `Annotated[X, Element("Name")]`, where X is `str`, `int`,
 `bool`, a record, or `tuple[..., ...]` of one of these for repeated elements; a default means "may be absent". An
 `Attribute("name")` in the place of an element is read from the start tag; attributes that no field names are ignored.
 """
 
-import dataclasses
 import re
 import types
 from collections.abc import Callable, Mapping
-from typing import Annotated, Any, Final, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, Final, TypeGuard, TypeVar, Union, get_args, get_origin
 from xml.parsers import expat
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
@@ -38,21 +39,18 @@ _OTHER_ROOTS: Final[Mapping[str, tuple[str, ...]]] = {
 }
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Element:
+class Element(msgspec.Struct, frozen=True):
     """The name of the element that a field holds, and how often a repeated one may occur. None: no limit of its own."""
 
     name: str
     count_max: int | None = None
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Attribute(Element):
+class Attribute(Element, frozen=True):
     """The name of the attribute that a field holds."""
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class _Slot:
+class _Slot(msgspec.Struct, frozen=True):
     """What an element, or an attribute, becomes."""
 
     field: str
@@ -62,8 +60,7 @@ class _Slot:
     shape: "_Shape | None"
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class _Shape:
+class _Shape(msgspec.Struct, frozen=True):
     """What a record looks like on the wire. Names of attributes include their namespace, as expat reports them."""
 
     make: Callable[..., object]
@@ -125,10 +122,9 @@ def _is_utf8(document: bytes) -> bool:
 
 def tree_of(record: object) -> dict[str, Node]:
     """What `read` makes a record of, for `xml.write`. What says what it says by default is left out."""
-    assert dataclasses.is_dataclass(record)
-    hints, tree = get_type_hints(type(record), include_extras=True), dict[str, Node]()
-    for field in dataclasses.fields(record):
-        value, place = getattr(record, field.name), get_args(hints[field.name])[1]
+    tree = dict[str, Node]()
+    for field in fields(type(record)):
+        value, place = getattr(record, field.name), get_args(field.type)[1]
         if value is None or value == field.default:
             continue
         name = f"@{place.name}" if isinstance(place, Attribute) else place.name
@@ -240,10 +236,9 @@ _NOTHING: Final[Mapping[str, _Slot]] = {}
 
 def elements(record: type[object]) -> dict[str, object]:
     """The elements that `record` knows, and what each of them, or each repetition, is read as."""
-    assert dataclasses.is_dataclass(record)
     found: dict[str, object] = {}
-    for hint in get_type_hints(record, include_extras=True).values():
-        kind, place = get_args(hint)
+    for field in fields(record):
+        kind, place = get_args(field.type)
         kind = bare(kind)
         found[place.name] = get_args(kind)[0] if get_origin(kind) is tuple else kind
     return found
@@ -259,12 +254,10 @@ def _shape(record: type[object]) -> _Shape:
 
 
 def _survey(record: type[object]) -> _Shape:
-    assert dataclasses.is_dataclass(record)
-    hints = get_type_hints(record, include_extras=True)
     found: dict[type[Element], dict[str, _Slot]] = {Element: {}, Attribute: {}}
-    for field in dataclasses.fields(record):
-        assert get_origin(hints[field.name]) is Annotated, f"the field {field.name} has no place on the wire"
-        kind, place = get_args(hints[field.name])
+    for field in fields(record):
+        assert get_origin(field.type) is Annotated, f"the field {field.name} has no place on the wire"
+        kind, place = get_args(field.type)
         slot = _slot(field.name, bare(kind), place.count_max)
         found[type(place)][_wire_name(place)] = slot
     slots = {slot.field: slot for part in found.values() for slot in part.values()}
@@ -272,7 +265,7 @@ def _survey(record: type[object]) -> _Shape:
         make=record,
         elements=found[Element],
         attributes=found[Attribute],
-        required=frozenset(field.name for field in dataclasses.fields(record) if is_required(field)),
+        required=frozenset(field.name for field in fields(record) if field.required),
         repeated=tuple(name for name, slot in slots.items() if slot.is_repeated),
     )
 
@@ -294,9 +287,13 @@ def _wire_name(place: Element) -> str:
     return f"{_PREFIXES[prefix]}{_SEPARATOR}{name}" if prefix else name
 
 
-def is_required(field: "dataclasses.Field[object]") -> bool:
-    """True when a record cannot be made without the field."""
-    return field.default is dataclasses.MISSING
+def is_record(kind: object) -> TypeGuard[type[msgspec.Struct]]:
+    return isinstance(kind, type) and issubclass(kind, msgspec.Struct)
+
+
+def fields(record: type[object]) -> tuple[msgspec.structs.FieldInfo, ...]:
+    assert is_record(record), f"{record.__name__} is not a struct"
+    return msgspec.structs.fields(record)
 
 
 def bare(hint: object) -> object:

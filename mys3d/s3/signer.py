@@ -7,8 +7,9 @@ Source: S3 API, "Authenticating Requests: Using the Authorization Header", "... 
 import hashlib
 import hmac
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d.model.names import Instant
 from mys3d.s3 import dates, sigv4
@@ -19,8 +20,7 @@ _UNSIGNED: Final = "UNSIGNED-PAYLOAD"
 _KEYS: Final = sigv4.SigningKeys()
 
 
-@dataclass(frozen=True, slots=True)
-class Signer:
+class Signer(msgspec.Struct, frozen=True):
     """Someone's credentials. `token`: of temporary ones; empty: they last."""
 
     access_key: str

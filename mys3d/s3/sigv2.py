@@ -10,9 +10,10 @@ Source: S3 User Guide, "Signing and authenticating REST requests"; botocore, `Hm
 import base64
 import hmac
 from collections.abc import Iterator
-from dataclasses import dataclass
 from itertools import product
 from typing import Final
+
+import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.model.names import Instant
@@ -66,8 +67,7 @@ SIGNED: Final = frozenset(
 _LISTS: Final = frozenset({"list-type"})
 
 
-@dataclass(frozen=True, slots=True)
-class Claim:
+class Claim(msgspec.Struct, frozen=True):
     """What a request says about its signer. Nothing here is trusted before `verify`."""
 
     access_key: str

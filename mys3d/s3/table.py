@@ -13,8 +13,9 @@ protects something. A test compares each row with the S3 model of botocore.
     async def get_object(call: Call, request: GetObject) -> Response: ...
 """
 
-import dataclasses
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
 from typing import Annotated, Any, Final, NewType, TypeVar, get_args, get_origin
 
 import msgspec
@@ -29,36 +30,31 @@ Long = NewType("Long", int)  # a number of 64 bits, as sizes are; an `int` has 3
 Metadata = tuple[tuple[str, str], ...]
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Uri:
+class Uri(msgspec.Struct, frozen=True):
     """`Bucket` or `Key` of the path."""
 
     name: str
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Query:
+class Query(msgspec.Struct, frozen=True):
     """A pair of the query."""
 
     name: str
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Header:
+class Header(msgspec.Struct, frozen=True):
     """A header, by its name on the wire."""
 
     name: str
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class PrefixHeaders:
+class PrefixHeaders(msgspec.Struct, frozen=True):
     """Every header with this prefix: its name without the prefix, and its value, sorted."""
 
     prefix: str
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class XmlBody:
+class XmlBody(msgspec.Struct, frozen=True):
     """The XML body, by the name of its root element; the field's annotation is its record."""
 
     root: str
@@ -66,8 +62,7 @@ class XmlBody:
     malformed: str = "MalformedXML"  # the error code for a document that cannot be parsed
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class TextBody:
+class TextBody(msgspec.Struct, frozen=True):
     """A body that is a text and no XML, such as a policy; `name` is what S3 calls it."""
 
     name: str
@@ -77,8 +72,7 @@ class TextBody:
 Place = Uri | Query | Header | PrefixHeaders | XmlBody | TextBody
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Field:
+class Field(msgspec.Struct, frozen=True):
     """One field of a record, and where it sits."""
 
     name: str
@@ -87,24 +81,16 @@ class Field:
     is_required: bool
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, eq=False)
 class Row:
-    """One operation as it is built."""
+    """One operation. What follows from the fields of its record is worked out for its first request."""
 
     name: str  # as AWS names it
     method: str
     uri: str
-    record: Callable[..., object]
+    record: type[object]
     declaration: Declaration
     grants: Callable[..., Awaitable[Any]] | None  # of call and record: what a request would grant to others
-    fields: tuple[Field, ...]
-    payload: Field | None  # None: no document in the body
-    headers: Mapping[str, Field]  # of the record, by name in lower case, and the conditions that it does not support
-    queries: Mapping[str, Field]
-    is_overridable: bool  # its query may override headers of the response
-    paths: tuple[tuple[str, bool], ...]  # names of the fields from the path; True: the bucket, else the key
-    others: tuple[Field, ...]  # of several headers, from the body
-    required: frozenset[str]  # names of fields
     reads_snapshots: bool  # its bucket may be a snapshot
     is_page: bool  # it answers with a page of a list
     run: Callable[..., Awaitable[Response]]
@@ -112,6 +98,45 @@ class Row:
     @property
     def action(self) -> str:
         return self.declaration.permission
+
+    @cached_property
+    def fields(self) -> tuple[Field, ...]:
+        return tuple(map(_field, schema.fields(self.record)))
+
+    @cached_property
+    def payload(self) -> Field | None:
+        """None: no document in the body."""
+        return next((field for field in self.fields if isinstance(field.place, XmlBody | TextBody)), None)
+
+    @cached_property
+    def headers(self) -> Mapping[str, Field]:
+        """Those of the record, by name in lower case, and the conditions that it does not support."""
+        own = {field.place.name: field for field in self.fields if isinstance(field.place, Header)}
+        return _refused(self.method, self.name) | own
+
+    @cached_property
+    def queries(self) -> Mapping[str, Field]:
+        return {field.place.name: field for field in self.fields if isinstance(field.place, Query)}
+
+    @cached_property
+    def is_overridable(self) -> bool:
+        """True if its query may override headers of the response."""
+        return any(name.startswith(_OVERRIDE) for name in self.queries)
+
+    @cached_property
+    def paths(self) -> tuple[tuple[str, bool], ...]:
+        """The names of the fields from the path. True: the bucket, else the key."""
+        return tuple((each.name, each.place.name == "Bucket") for each in self.fields if isinstance(each.place, Uri))
+
+    @cached_property
+    def others(self) -> tuple[Field, ...]:
+        """The fields from several headers, or from the body."""
+        return tuple(field for field in self.fields if not isinstance(field.place, Uri | Header | Query))
+
+    @cached_property
+    def required(self) -> frozenset[str]:
+        """The names of the fields without a default."""
+        return frozenset(field.name for field in self.fields if field.is_required)
 
 
 class Wire(msgspec.Struct, frozen=True):
@@ -149,8 +174,6 @@ def operation(
 
     def enter(run: Handler) -> Handler:
         assert record.__name__ not in TABLE, f"{record.__name__} is in the table twice"
-        fields = _fields(record)
-        queries = {field.place.name: field for field in fields if isinstance(field.place, Query)}
         TABLE[record.__name__] = Row(
             name=record.__name__,
             method=method,
@@ -158,17 +181,8 @@ def operation(
             record=record,
             declaration=Declaration(action or f"s3:{record.__name__}", impact),
             grants=grants,
-            fields=fields,
-            payload=next((field for field in fields if isinstance(field.place, XmlBody | TextBody)), None),
-            headers=_refused(method, record.__name__)
-            | {field.place.name: field for field in fields if isinstance(field.place, Header)},
-            queries=queries,
-            is_overridable=any(name.startswith(_OVERRIDE) for name in queries),
-            paths=tuple((field.name, field.place.name == "Bucket") for field in fields if isinstance(field.place, Uri)),
-            others=tuple(field for field in fields if not isinstance(field.place, Uri | Header | Query)),
             reads_snapshots=reads_snapshots,
             is_page=record.__name__.startswith("List") and not record.__name__.startswith("Listen"),
-            required=frozenset(field.name for field in fields if field.is_required),
             run=run,
         )
         return run
@@ -274,11 +288,6 @@ def _wire_name(place: Place) -> str:
             return place.root
         case _:
             return place.name
-
-
-def _fields(record: type[object]) -> tuple[Field, ...]:
-    assert issubclass(record, msgspec.Struct), f"{record.__name__} is not a struct"
-    return tuple(map(_field, msgspec.structs.fields(record)))
 
 
 def _field(field: msgspec.structs.FieldInfo) -> Field:

@@ -7,10 +7,11 @@ Source: S3 API, PutBucketWebsite; S3 User Guide, "Hosting a static website using
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from html import escape
 from http import HTTPStatus
 from typing import Annotated, Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
@@ -24,30 +25,25 @@ _DELIMITERS: Final = "/?#:@!$&'()*+,;=%"  # RFC 3986, 2.2, without the brackets 
 _REDIRECTS: Final = frozenset(("301", "302", "303", "304", "305", "307", "308"))
 
 
-@dataclass(frozen=True, slots=True)
-class ErrorDocument:
+class ErrorDocument(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")]
 
 
-@dataclass(frozen=True, slots=True)
-class IndexDocument:
+class IndexDocument(msgspec.Struct, frozen=True):
     suffix: Annotated[str, Element("Suffix")]
 
 
-@dataclass(frozen=True, slots=True)
-class RedirectAllRequestsTo:
+class RedirectAllRequestsTo(msgspec.Struct, frozen=True):
     host: Annotated[str, Element("HostName")]
     protocol: Annotated[str | None, Element("Protocol")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Condition:
+class Condition(msgspec.Struct, frozen=True):
     error: Annotated[str | None, Element("HttpErrorCodeReturnedEquals")] = None
     prefix: Annotated[str | None, Element("KeyPrefixEquals")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Redirect:
+class Redirect(msgspec.Struct, frozen=True):
     host: Annotated[str | None, Element("HostName")] = None
     code: Annotated[str | None, Element("HttpRedirectCode")] = None
     protocol: Annotated[str | None, Element("Protocol")] = None
@@ -55,19 +51,16 @@ class Redirect:
     key: Annotated[str | None, Element("ReplaceKeyWith")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class RoutingRule:
+class RoutingRule(msgspec.Struct, frozen=True):
     redirect: Annotated[Redirect, Element("Redirect")]
     condition: Annotated[Condition | None, Element("Condition")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class RoutingRules:
+class RoutingRules(msgspec.Struct, frozen=True):
     rules: Annotated[tuple[RoutingRule, ...], Element("RoutingRule")]
 
 
-@dataclass(frozen=True, slots=True)
-class WebsiteConfiguration:
+class WebsiteConfiguration(msgspec.Struct, frozen=True):
     error: Annotated[ErrorDocument | None, Element("ErrorDocument")] = None
     index: Annotated[IndexDocument | None, Element("IndexDocument")] = None
     all_to: Annotated[RedirectAllRequestsTo | None, Element("RedirectAllRequestsTo")] = None

@@ -7,8 +7,9 @@ Source: docs/decisions/0112-profiles-sign-admin-calls-with-access-keys.md.
 
 import hashlib
 import os
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.admin.calls import Call, Request, right_to
@@ -38,8 +39,7 @@ def is_signed_with_key(scope: Scope) -> bool:
     return any(name == b"authorization" and value.startswith(_SCHEME) for name, value in scope["headers"])
 
 
-@dataclass(frozen=True, slots=True)
-class KeyCaller:
+class KeyCaller(msgspec.Struct, frozen=True):
     """Who has signed the head of a request."""
 
     services: Services

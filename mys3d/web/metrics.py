@@ -7,11 +7,11 @@ Source: Prometheus, "Exposition formats", "Metric and label naming".
 
 import hmac
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 from http import HTTPStatus
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import trio
 from quart import Blueprint, Response, request
 
@@ -80,8 +80,7 @@ DUTY_PROGRESS = Gauge(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Scrape:
+class Scrape(msgspec.Struct, frozen=True):
     """The sources of a scrape, and who may request one."""
 
     status: Callable[[], NodeStatus]
@@ -193,8 +192,7 @@ def text_of(families: list["Metric"]) -> tuple[bytes, str]:
     return generate_latest(_Collected(families)), CONTENT_TYPE_PLAIN_0_0_4
 
 
-@dataclass(frozen=True, slots=True)
-class _Collected:
+class _Collected(msgspec.Struct, frozen=True):
     """Families as the library wants them."""
 
     families: list["Metric"]

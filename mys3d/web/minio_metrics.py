@@ -7,12 +7,12 @@ prometheus generate`, or everyone if the operator said so for this port. The tex
 import hmac
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import trio
 from quart import Blueprint, Response, request
 
@@ -43,8 +43,7 @@ _OF_PROCESS: Final = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class MinioScrape:
+class MinioScrape(msgspec.Struct, frozen=True):
     """Who may read the pages, and what makes them."""
 
     make: Callable[[str], Awaitable[Page]]  # by path; raises Unavailable

@@ -3,9 +3,10 @@
 Law: Hypercorn keeps configuration, sockets, TLS, lifespan and graceful shutdown; the connections are ours.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
+import msgspec
 import trio
 from hypercorn.app_wrappers import ASGIWrapper
 from hypercorn.trio import serve
@@ -21,8 +22,7 @@ from mys3d.web.install import install
 DEADLINES: Final = Deadlines()
 
 
-@dataclass(frozen=True, slots=True)
-class Bound:
+class Bound(msgspec.Struct, frozen=True):
     """Where a node listens, as URLs."""
 
     s3: tuple[str, ...]

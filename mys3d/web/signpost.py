@@ -5,11 +5,11 @@ stored in buckets share cookies with every port of that name, and can look like 
 Source: docs/decisions/0023; RFC 6265, 8.5, "Cookies do not provide isolation by port".
 """
 
-from dataclasses import dataclass
 from html import escape
 from typing import Final
 from urllib.parse import urlsplit
 
+import msgspec
 from quart import Response
 
 _HEADERS: Final = {
@@ -38,8 +38,7 @@ address, and can look like it: do not type a password after following a link fro
 console a host name of its own: <code>admin.endpoint</code> in cluster.toml.</p>"""
 
 
-@dataclass(frozen=True, slots=True)
-class Signpost:
+class Signpost(msgspec.Struct, frozen=True):
     """Where browsers find the console."""
 
     near: tuple[str, int] | None  # scheme and port, on the host name of the request. None: not reachable for them

@@ -3,13 +3,12 @@
 Law: they are made of the records of the operation table, so a new document is among them by itself.
 """
 
-import dataclasses
 import re
 from collections.abc import Iterator
-from typing import Any, get_args, get_origin, get_type_hints
+from typing import Any, get_args, get_origin
 
 from mys3d.operations import dispatch
-from mys3d.s3.schema import Attribute, bare, is_required
+from mys3d.s3.schema import Attribute, bare, fields, is_record
 from mys3d.s3.table import TABLE, Row, XmlBody
 from mys3d.s3.xml import XSI_NAMESPACE
 
@@ -63,17 +62,16 @@ def _fill(before: str, repeated: str, behind: str, size: int) -> bytes:
 
 def _fields(record: Any) -> Iterator[tuple[Any, Any, bool, bool]]:
     """Place, kind, whether it repeats and whether it is required, of each field."""
-    hints = get_type_hints(record, include_extras=True)
-    for field in dataclasses.fields(record):
-        kind, place = get_args(hints[field.name])
+    for field in fields(record):
+        kind, place = get_args(field.type)
         kind = bare(kind)
         is_repeated = get_origin(kind) is tuple
-        yield place, get_args(kind)[0] if is_repeated else kind, is_repeated, is_required(field)
+        yield place, get_args(kind)[0] if is_repeated else kind, is_repeated, field.required
 
 
 def _smallest(name: str, kind: Any) -> str:
     """The shortest element of this name that is good."""
-    if not dataclasses.is_dataclass(kind):
+    if not is_record(kind):
         return f"<{name}>{ {int: '1', bool: '1'}.get(kind, '') }</{name}>"
     needed = [(place, inner) for place, inner, _, required in _fields(kind) if required]
     marks = [f' xmlns:xsi="{XSI_NAMESPACE}" {place.name}=""' for place, _ in needed if isinstance(place, Attribute)]
@@ -87,7 +85,7 @@ def _around_repeated(name: str, record: Any) -> tuple[str, str, str] | None:
     for place, kind, is_repeated, required in _fields(record):
         if is_repeated:
             return before, _smallest(place.name, kind), f"</{name}>"
-        found = _around_repeated(place.name, kind) if dataclasses.is_dataclass(kind) else None
+        found = _around_repeated(place.name, kind) if is_record(kind) else None
         if found is not None:
             return before + found[0], found[1], f"{found[2]}</{name}>"
         before += _smallest(place.name, kind) if required and not isinstance(place, Attribute) else ""
@@ -99,7 +97,7 @@ def _around_text(name: str, record: Any) -> tuple[str, str, str]:
     for place, kind, _, _ in _fields(record):
         if kind is str and not isinstance(place, Attribute):
             return f"<{name}>", place.name, f"</{name}>"
-        if dataclasses.is_dataclass(kind):
+        if is_record(kind):
             before, leaf, behind = _around_text(place.name, kind)
             return f"<{name}>{before}", leaf, f"{behind}</{name}>"
     return "", name, ""

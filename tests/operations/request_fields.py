@@ -1,6 +1,5 @@
 """The fields that the records of operations implement, and a tracer that notes which of them are read."""
 
-import dataclasses
 import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -48,7 +47,7 @@ def _elements(operation: str, record: Any, above: str) -> Iterator[Bound]:
     for attribute, hint in get_type_hints(record, include_extras=True).items():
         name = get_args(hint)[1].name
         yield Bound(operation, Kind.ELEMENT, above + name, record, attribute)
-        if dataclasses.is_dataclass(kinds[name]):
+        if schema.is_record(kinds[name]):
             yield from _elements(operation, kinds[name], f"{above}{name}/")
 
 

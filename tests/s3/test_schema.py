@@ -1,8 +1,8 @@
 """XML documents as records."""
 
-from dataclasses import dataclass
 from typing import Annotated
 
+import msgspec
 import pytest
 
 from mys3d import limits
@@ -11,14 +11,12 @@ from mys3d.s3 import schema, xml
 from mys3d.s3.schema import Attribute, Element
 
 
-@dataclass(frozen=True, slots=True)
-class Entry:
+class Entry(msgspec.Struct, frozen=True):
     key: Annotated[str, Element("Key")]
     size: Annotated[int | None, Element("Size")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Order:
+class Order(msgspec.Struct, frozen=True):
     entries: Annotated[tuple[Entry, ...], Element("Entry")]
     quiet: Annotated[bool, Element("Quiet")] = False
     note: Annotated[Entry | None, Element("Note")] = None
@@ -41,8 +39,7 @@ def test_elements_become_fields() -> None:
     assert read(document) == Order((Entry("a", 5), Entry("")), True, Entry("n"))
 
 
-@dataclass(frozen=True, slots=True)
-class Whose:
+class Whose(msgspec.Struct, frozen=True):
     kind: Annotated[str, Attribute("xsi:type")]
     id: Annotated[str | None, Element("ID")] = None
 
@@ -92,8 +89,7 @@ def test_what_the_record_does_not_expect_is_malformed(document: str) -> None:
 
 
 def test_an_element_occurs_as_often_as_its_record_allows() -> None:
-    @dataclass(frozen=True, slots=True)
-    class Pair:
+    class Pair(msgspec.Struct, frozen=True):
         keys: Annotated[tuple[str, ...], Element("Key", 2)] = ()
 
     assert schema.read(Pair, "Pair", b"<Pair><Key>a</Key><Key>b</Key></Pair>") == Pair(("a", "b"))
@@ -121,8 +117,7 @@ def test_a_document_reads_the_same_with_and_without_the_namespace(document: str)
 
 
 def test_an_attribute_is_read_by_its_namespace() -> None:
-    @dataclass(frozen=True, slots=True)
-    class Typed:
+    class Typed(msgspec.Struct, frozen=True):
         type: Annotated[str, Attribute("xsi:type")]
 
     xsi = "http://www.w3.org/2001/XMLSchema-instance"
@@ -214,8 +209,7 @@ def test_a_text_may_be_longer_than_a_slice_and_a_tag_may_not() -> None:
     [('<Key a{}=""/>', limits.xml_attributes_max), ('<Key xmlns:a{}="u"/>', limits.xml_namespaces_max)],
 )
 def test_attributes_and_namespaces_are_limited(mark: str, count_max: int) -> None:
-    @dataclass(frozen=True, slots=True)
-    class Many:
+    class Many(msgspec.Struct, frozen=True):
         keys: Annotated[tuple[str, ...], Element("Key")]
 
     elements = [mark.format(number) for number in range(count_max + 1)]

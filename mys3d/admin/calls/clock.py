@@ -1,15 +1,14 @@
 """The calls that show and confirm the cluster's time."""
 
-from dataclasses import dataclass
 from typing import Annotated
 
+import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Request, Right, call
 
 
-@dataclass(frozen=True, slots=True)
-class ClockState:
+class ClockState(msgspec.Struct, frozen=True):
     """Times are milliseconds since 1970."""
 
     node: str

@@ -2,7 +2,6 @@
 
 import enum
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
 from typing import Annotated, Any, Final, Generic, TypeVar, get_args
 
 import msgspec
@@ -30,8 +29,7 @@ class Request(msgspec.Struct, Generic[Response_co], frozen=True, forbid_unknown_
     """
 
 
-@dataclass(frozen=True, slots=True)
-class Call:
+class Call(msgspec.Struct, frozen=True):
     """One call: `METHOD /_mys3d/api/v1/NAME`, with a JSON object of type `record` as its body."""
 
     name: str
@@ -40,7 +38,7 @@ class Call:
     reads: Callable[[Any], bool] | None  # True for requests that change nothing; None: right_for is the same for all
     method: str = "POST"
     has_bytes: bool = False  # the answer is not JSON
-    secrets: Mapping[str, Secrecy] = field(default_factory=dict)  # fields that logs and terminals do not show
+    secrets: Mapping[str, Secrecy] = msgspec.field(default_factory=dict)  # fields that logs and terminals do not show
     needs_majority: bool = True  # as in `Declaration`
     revokes: Callable[[Any], bool] | None = None  # True for requests that only take access away
     needs_permission: bool = True  # False: any user may call it, and its handler decides by their S3 permissions

@@ -7,9 +7,10 @@ is no fault here: it is needed only while its key is missing.
 import json
 import tomllib
 from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.admin.calls import DeclaredFault
@@ -20,8 +21,7 @@ from mys3d.config.toml_text import place_of, problem_in, syntax_problem
 from mys3d.messages import Message
 
 
-@dataclass(frozen=True, slots=True)
-class DeclaredFile:
+class DeclaredFile(msgspec.Struct, frozen=True):
     """What a file says, with the content of others in place, and what is wrong with it."""
 
     name: str

@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from difflib import get_close_matches
 from typing import Any, Final
 
+import msgspec
+
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access.rights import checked_policy
@@ -31,8 +33,7 @@ from mys3d.s3.tags import checked
 Document = Mapping[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
-class Bucket:
+class Bucket(msgspec.Struct, frozen=True):
     name: BucketName
     public: str | None = None  # a word of `PUBLIC`
     policy: str | None = None  # a document in place of the word
@@ -42,20 +43,17 @@ class Bucket:
     snapshots: ScheduleSettings | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Policy:
+class Policy(msgspec.Struct, frozen=True):
     name: str
     text: str
 
 
-@dataclass(frozen=True, slots=True)
-class Group:
+class Group(msgspec.Struct, frozen=True):
     name: str
     policies: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class User:
+class User(msgspec.Struct, frozen=True):
     name: str
     email: str = ""
     policies: tuple[str, ...] = ()  # names, or NAME@BUCKET for a ready-made one in a bucket alone

@@ -5,7 +5,6 @@ is enough free space. With up to three machines each holds everything, so nothin
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 
 import msgspec
 import trio
@@ -22,13 +21,12 @@ from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, UpdateMember
 
 
-@dataclass(frozen=True, slots=True)
-class Configured:
+class Configured(msgspec.Struct, frozen=True):
     """What the configuration of a node says of its disks."""
 
     data: str = ""  # the data directory that the operator named
     capacity_bytes: int | None = None  # of the whole node; None: that of its disks
-    weights: Mapping[str, int] = field(default_factory=dict)  # by path, of the directories that were given a size
+    weights: Mapping[str, int] = msgspec.field(default_factory=dict)  # by path, of directories that were given a size
 
 
 def capacity_of(usage: DiskUsage, configured: Configured) -> int:

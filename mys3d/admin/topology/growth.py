@@ -5,8 +5,10 @@ or without a pause, unless a note has said so before. tests/admin/topology/test_
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.admin.topology.plans import Stored, describe_tolerance, lowered, setup_of
@@ -33,8 +35,7 @@ THREE_CODING: Final = Message("plans.three-coding")
 SHARDS_MOVE: Final = Message("plans.shards-move")
 
 
-@dataclass(frozen=True, slots=True)
-class Shrinking:
+class Shrinking(msgspec.Struct, frozen=True):
     """What a member's departure means for those that stay."""
 
     copied_bytes: int = 0  # between their own disks, and of shards

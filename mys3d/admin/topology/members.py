@@ -7,7 +7,7 @@ it is away; if that is not certain, the answer is no.
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -49,8 +49,7 @@ from mys3d.registry import queries
 from mys3d.registry.commands import UpdateMember
 
 
-@dataclass(frozen=True, slots=True)
-class Presence:
+class Presence(msgspec.Struct, frozen=True):
     """The members at one moment, as far as refusals and their advice depend on them."""
 
     members: tuple[Member, ...]

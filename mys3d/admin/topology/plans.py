@@ -33,8 +33,7 @@ from mys3d.placement.tiers import Headrooms
 from mys3d.ports import DiskUsage, Mirror, NodeStatus
 
 
-@dataclass(frozen=True, slots=True)
-class Stored:
+class Stored(msgspec.Struct, frozen=True):
     """The objects of a cluster or a node, without their copies: an estimate."""
 
     blobs_count: float = 0.0

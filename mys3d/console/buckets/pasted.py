@@ -5,7 +5,6 @@ with comments, trailing commas or typographic quotes. An unknown or repeated fie
 lifecycle rule without its filter would delete everything.
 """
 
-import dataclasses
 import json
 import re
 from collections.abc import Callable
@@ -13,6 +12,8 @@ from contextlib import suppress
 from functools import cache
 from typing import Any, Final
 from xml.parsers.expat import ExpatError
+
+from msgspec.structs import FieldInfo
 
 from mys3d import limits
 from mys3d.console.buckets.documents import Document, Tree
@@ -114,7 +115,7 @@ def record_of_xml(visit: Visit, document: Document, text: str) -> Any:
 
 def _node(visit: Visit, kind: object, value: object, name: str) -> Any:
     """What `xml.write` takes for a JSON value that has to be of this kind."""
-    if not (isinstance(kind, type) and dataclasses.is_dataclass(kind)):
+    if not schema.is_record(kind):
         return _leaf(visit, kind, value, name)
     known = _elements(kind)
     if isinstance(value, list) and len(known) == 1:  # JSON has no element around a list
@@ -136,7 +137,7 @@ def _node(visit: Visit, kind: object, value: object, name: str) -> Any:
                 _node(visit, known[element], each, element) for each in (content if is_list else [content])
             ]
     for field, element in _fields(kind):
-        if schema.is_required(field) and not tree.get(element):
+        if field.required and not tree.get(element):
             raise FieldError(FIELD, visit.t("{place} needs the field {field}.", place=name, field=element))
     return tree or None
 
@@ -153,9 +154,9 @@ def _leaf(visit: Visit, kind: object, value: object, name: str) -> str:
 
 
 @cache
-def _fields(kind: Any) -> list[tuple["dataclasses.Field[object]", str]]:
+def _fields(kind: Any) -> list[tuple[FieldInfo, str]]:
     """The fields of a record class, each with the name of its element."""
-    return list(zip(dataclasses.fields(kind), _elements(kind), strict=True))
+    return list(zip(schema.fields(kind), _elements(kind), strict=True))
 
 
 def as_json(document: Document, text: str) -> str:
@@ -167,7 +168,7 @@ def as_json(document: Document, text: str) -> str:
 
 
 def _json_of(record: object, name: str) -> object:
-    if not dataclasses.is_dataclass(record):
+    if not schema.is_record(type(record)):
         return record
     fields: Tree = {}
     kind: Any = type(record)

@@ -6,7 +6,6 @@ only chooses among the candidates of this module. Until it says that the S3 port
 
 import enum
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -32,8 +31,7 @@ class Result(enum.StrEnum):
     NONE = "none"
 
 
-@dataclass(frozen=True, slots=True)
-class Reach:
+class Reach(msgspec.Struct, frozen=True):
     """Where the browser of one request looks for the S3 port."""
 
     configured: str

@@ -4,9 +4,10 @@ A form changes one rule, and of that rule only what it shows. Rules are numbered
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 
+from msgspec.structs import replace
 from quart import Response
 
 from mys3d.admin import calls

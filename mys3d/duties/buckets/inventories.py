@@ -8,7 +8,6 @@ Source: S3 User Guide, "Cataloging and analyzing your data with S3 Inventory".
 
 import zlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any, Final, NamedTuple
 
@@ -64,8 +63,7 @@ class Run(msgspec.Struct, frozen=True, array_like=True):
     files: tuple[Made, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Inventory(InventoryConfiguration):
+class Inventory(InventoryConfiguration, frozen=True):
     """A configuration as it is stored."""
 
     author: Author | None = None  # None: release 0.2 stored it

@@ -5,9 +5,9 @@ continues under another leader. The leader only marks a member as excluded, when
 back; `layouts` moves the partitions. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
 """
 
-from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 import structlog
 import trio
 
@@ -30,8 +30,7 @@ _NO_SAMPLE: Final = (0.0, 0.0)
 _GIVEN_UP: Final = (Stage.MAINTENANCE, Stage.TOO_FEW, Stage.SWITCHED_OFF, Stage.NO_ROOM)
 
 
-@dataclass(frozen=True, slots=True)
-class Watched:
+class Watched(msgspec.Struct, frozen=True):
     """What this leader has seen of one member."""
 
     member: Member

@@ -24,16 +24,14 @@ _VOTERS: Final = (0, 1, 2, 3, 3)  # by number of members; five voters from five 
 _ZONES_MIN: Final = 3  # with fewer, one zone has at least half of the votes
 
 
-@dataclass(frozen=True, slots=True)
-class SetVoter:
+class SetVoter(msgspec.Struct, frozen=True):
     """Raft membership is changed through the consensus engine and not by a command of ours."""
 
     node: NodeId
     votes: bool = True
 
 
-@dataclass(frozen=True, slots=True)
-class HandOver:
+class HandOver(msgspec.Struct, frozen=True):
     """Another voter takes over the leadership."""
 
 

@@ -5,9 +5,9 @@ board of the node for as long as it is true. The certificates between nodes last
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 import trio
 
 from mys3d import limits
@@ -128,8 +128,7 @@ def time_of(instant: int) -> str:
     return f"{iso_date(Instant(instant))[:16].replace('T', ' ')} UTC"
 
 
-@dataclass(frozen=True, slots=True)
-class Served:
+class Served(msgspec.Struct, frozen=True):
     """The certificate that a port shows."""
 
     port: str  # "s3" or "admin"

@@ -9,7 +9,6 @@ import math
 from array import array
 from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import pairwise
 from operator import itemgetter, mul
 from typing import Final, NamedTuple
@@ -105,8 +104,7 @@ class Ring:
         self._next = len(self._times) % self._count
 
 
-@dataclass(frozen=True, slots=True)
-class _Counted:
+class _Counted(msgspec.Struct, frozen=True):
     """The metrics at one moment."""
 
     at: float  # on the clock that never runs backwards

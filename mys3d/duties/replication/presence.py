@@ -12,6 +12,7 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+import msgspec
 import structlog
 import trio
 
@@ -58,8 +59,7 @@ class _Known:
     lock: trio.Lock = field(default_factory=trio.Lock)
 
 
-@dataclass(frozen=True, slots=True)
-class _Wanted:
+class _Wanted(msgspec.Struct, frozen=True):
     """What the target has to report for a sample, and under which version id."""
 
     size: int

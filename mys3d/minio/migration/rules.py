@@ -5,8 +5,10 @@ So it never deletes more, or earlier, than at the source. Each function returns 
 Source: MinIO's documentation of object lifecycle management; documents that a MinIO returns.
 """
 
-from dataclasses import dataclass, replace
 from typing import Annotated, Any, Final
+
+import msgspec
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import S3Error
@@ -26,19 +28,16 @@ _STEM: Final = "imported"  # of the ids of rules without one: the same in every 
 _KINDS: Final = frozenset(Kind) - {Kind.S3}
 
 
-@dataclass(frozen=True, slots=True)
-class _Expiration(lifecycle.Expiration):
+class _Expiration(lifecycle.Expiration, frozen=True):
     all_versions: Annotated[bool, Element("ExpiredObjectAllVersions")] = False
 
 
-@dataclass(frozen=True, slots=True)
-class _Rule(lifecycle.LifecycleRule):
+class _Rule(lifecycle.LifecycleRule, frozen=True):
     expiration: Annotated[_Expiration | None, Element("Expiration")] = None
     marker_expiration: Annotated[lifecycle.When | None, Element("DelMarkerExpiration")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class _Lifecycle:
+class _Lifecycle(msgspec.Struct, frozen=True):
     """S3's document with MinIO's additional elements."""
 
     rules: Annotated[tuple[_Rule, ...], Element("Rule", limits.lifecycle_rules_max)] = ()

@@ -61,13 +61,11 @@ class Wanted:
     omitted: list[tuple[str, Message]] = field(default_factory=list)  # a subresource and a sentence
 
 
-@dataclass(frozen=True, slots=True)
-class _Excluded:
+class _Excluded(msgspec.Struct, frozen=True):
     prefix: Annotated[str, Element("Prefix")] = ""
 
 
-@dataclass(frozen=True, slots=True)
-class _Versioning:
+class _Versioning(msgspec.Struct, frozen=True):
     """S3's document with MinIO's additional elements."""
 
     status: Annotated[str, Element("Status")] = ""

@@ -7,10 +7,11 @@ barrier and each command that has returned.
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from socket import socket
 from typing import Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.api.services import Services
@@ -55,8 +56,7 @@ from mys3d.web.s3_front import IN_FLIGHT
 Relay = Callable[[socket, Client], Awaitable[bool | None]]
 
 
-@dataclass(frozen=True, slots=True)
-class Parts:
+class Parts(msgspec.Struct, frozen=True):
     """Of the node."""
 
     ports: Ports

@@ -4,7 +4,6 @@ Invariant: a directory that held a node, or whose disk is not mounted, never bec
 are kept outside the directories. They are optional: a node also runs where none can be written.
 """
 
-from dataclasses import dataclass
 from pathlib import Path
 
 import msgspec
@@ -27,8 +26,7 @@ from mys3d.node.ownership.survey import best_place
 log = structlog.get_logger("mys3d.node")
 
 
-@dataclass(frozen=True, slots=True)
-class Doubt:
+class Doubt(msgspec.Struct, frozen=True):
     """Why a directory without a node should not become a new cluster, and what to do first."""
 
     why: Message

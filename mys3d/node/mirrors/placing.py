@@ -8,11 +8,11 @@ only on a new node, or after a plan that has said so.
 """
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
+import msgspec
 import structlog
 import trio
 
@@ -45,8 +45,7 @@ T = TypeVar("T")
 _EMPTY: Final = Message("metadata_disks.lost-empty")
 
 
-@dataclass(frozen=True, slots=True)
-class Site:
+class Site(msgspec.Struct, frozen=True):
     """A directory that may have a mirror."""
 
     path: Path
