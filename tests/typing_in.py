@@ -12,7 +12,7 @@ from click.testing import CliRunner, Result
 
 import mys3d.admin.services  # noqa: F401 (it imports all handlers)
 from mys3d.admin.calls import CALLS
-from mys3d.admin.handlers import HANDLERS
+from mys3d.admin.handlers import handler_of
 from mys3d.cli import admin_client, calling
 from mys3d.cli.root import root
 from mys3d.messages.wire import to_plain
@@ -55,6 +55,6 @@ async def type_in(command: str, given: str = "", **parts: Any) -> Result:
         if name in ("reclaim", "snapshot-restore-status", "import-status"):  # the command polls, and the run needs time
             await trio.sleep(2.0)
         request = msgspec.convert(fields, CALLS[name].record)
-        function, names = HANDLERS[type(request)]
+        function, names = handler_of(request)
         offered = {"request": request, "caller": None, **parts}
         answers.append(to_plain(await function(**{n: offered[n] for n in names})))

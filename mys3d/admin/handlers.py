@@ -5,7 +5,8 @@ Invariant: a handler returns the response type that its request declares; mypy c
 
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any, Final, Generic, NamedTuple, ParamSpec, TypeVar
+from functools import cache
+from typing import Any, Final, Generic, ParamSpec, TypeVar
 
 from mys3d.admin.calls import Request
 
@@ -13,12 +14,7 @@ _Parameters = ParamSpec("_Parameters")
 _Response = TypeVar("_Response")
 
 
-class Handler(NamedTuple, Generic[_Response]):
-    function: Callable[..., Awaitable[_Response]]
-    parameters: tuple[str, ...]  # fields of `Services`, `request` and `caller`
-
-
-HANDLERS: Final[dict[type[Request[object]], Handler[Any]]] = {}  # `handles` keeps each pair of types equal
+HANDLERS: Final[dict[type[Request[object]], Callable[..., Awaitable[Any]]]] = {}  # `handles` keeps the types equal
 
 
 class handles(Generic[_Response]):  # noqa: N801 # it is used as a decorator
@@ -31,9 +27,17 @@ class handles(Generic[_Response]):  # noqa: N801 # it is used as a decorator
         self, function: Callable[_Parameters, Awaitable[_Response]]
     ) -> Callable[_Parameters, Awaitable[_Response]]:
         assert self._record not in HANDLERS, f"{self._record.__name__} has two handlers"
-        HANDLERS[self._record] = Handler(function, tuple(inspect.signature(function).parameters))
+        HANDLERS[self._record] = function
         return function
 
 
-def handler_of(request: Request[_Response]) -> Handler[_Response]:
-    return HANDLERS[type(request)]
+def handler_of(request: Request[_Response]) -> tuple[Callable[..., Awaitable[_Response]], tuple[str, ...]]:
+    """The function, and the names of its parameters."""
+    function = HANDLERS[type(request)]
+    return function, parameters_of(function)
+
+
+@cache
+def parameters_of(function: Callable[..., object]) -> tuple[str, ...]:
+    """Fields of `Services`, `request` and `caller`."""
+    return tuple(inspect.signature(function).parameters)

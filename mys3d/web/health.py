@@ -7,7 +7,6 @@ Source: MinIO, "Healthcheck API".
 """
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
 
@@ -23,8 +22,7 @@ MINIO_PATHS: Final = frozenset(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Verdict:
+class Verdict(msgspec.Struct, frozen=True):
     """The result of a check, and the reasons when it is negative."""
 
     is_well: bool
@@ -35,8 +33,7 @@ class Verdict:
 Check = Callable[[], Awaitable[Verdict]]
 
 
-@dataclass(frozen=True, slots=True)
-class Health:
+class Health(msgspec.Struct, frozen=True):
     """The health checks of a node."""
 
     live: Check  # the event loop runs; restart the process when not
@@ -51,25 +48,10 @@ def health_routes(health: Health) -> Blueprint:
     """Serve the checks: 200 when well, else 503, with the reasons as JSON."""
     routes = Blueprint("health", __name__, url_prefix=HEALTH_PATH)
 
-    @routes.get("/live")
-    async def live() -> Response:
-        return _answer(await health.live())
-
-    @routes.get("/ready")
-    async def ready() -> Response:
-        return _answer(await health.ready())
-
-    @routes.get("/cluster")
-    async def cluster() -> Response:
-        return _answer(await health.cluster())
-
-    @routes.get("/stop")
-    async def stop() -> Response:
-        return _answer(await health.stop())
-
-    @routes.get("/drained")
-    async def drained() -> Response:
-        return _answer(await health.drained())
+    # One rule for all, because Werkzeug takes a millisecond to compile each.
+    @routes.get("/<any(live, ready, cluster, stop, drained):name>")
+    async def check(name: str) -> Response:
+        return _answer(await getattr(health, name)())
 
     return routes
 

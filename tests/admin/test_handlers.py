@@ -13,4 +13,4 @@ def test_every_call_has_a_handler() -> None:
 
 def test_a_second_handler_is_refused() -> None:
     with pytest.raises(AssertionError, match="two handlers"):
-        handles(calls.ListSnapshots)(HANDLERS[calls.CreateSnapshot].function)
+        handles(calls.ListSnapshots)(HANDLERS[calls.CreateSnapshot])

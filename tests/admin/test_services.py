@@ -7,7 +7,7 @@ import pytest
 
 from mys3d.admin import calls
 from mys3d.admin.calls import CALLS
-from mys3d.admin.handlers import HANDLERS
+from mys3d.admin.handlers import HANDLERS, parameters_of
 from mys3d.admin.services import CALLER, REQUEST, Services
 from mys3d.duties.monitoring.usage import Usage
 from mys3d.errors import Unavailable
@@ -17,7 +17,8 @@ from mys3d.registry.codec import RowDamaged
 @pytest.mark.parametrize("name", CALLS)
 def test_a_function_names_only_what_there_is_and_takes_the_record_of_its_call(name: str) -> None:
     record = CALLS[name].record
-    function, names = HANDLERS[record]
+    function = HANDLERS[record]
+    names = parameters_of(function)
     assert set(names) <= {REQUEST, CALLER, "vault", *(field.name for field in fields(Services))}
     hints = get_type_hints(function)
     assert issubclass(record, get_origin(hints.get(REQUEST)) or hints.get(REQUEST, record))
@@ -44,7 +45,7 @@ async def test_a_node_stands_down_when_a_row_does_not_decode(node: Services, mon
     async def read() -> object:
         raise RowDamaged("row 7")
 
-    monkeypatch.setitem(HANDLERS, calls.Status, (read, ()))
+    monkeypatch.setitem(HANDLERS, calls.Status, read)
     with pytest.raises(Unavailable, match="row 7"):
         await node.answer(calls.Status())
     assert node.ports.registry.damage is not None  # type: ignore[attr-defined] # of the fake

@@ -169,7 +169,7 @@ def _response(call: Call) -> Iterator[str]:
     if call.has_bytes:
         yield "The response is binary, so `mys3d admin` does not offer this call."
         return
-    returned = get_type_hints(HANDLERS[call.record][0])["return"]
+    returned = get_type_hints(HANDLERS[call.record])["return"]
     choices = get_args(returned) if isinstance(returned, UnionType) else [returned]  # msgspec refuses the union
     kind = inspect.UnionType(tuple(map(inspect.type_info, choices)))
     objects: dict[type, tuple[str, Record]] = {}

@@ -10,7 +10,7 @@ import trio
 
 import mys3d.admin.services  # noqa: F401 (it imports all handlers)
 from mys3d.admin import calls
-from mys3d.admin.handlers import HANDLERS
+from mys3d.admin.handlers import handler_of
 from mys3d.admin.topology.capacity import Configured
 from mys3d.admin.topology.disk_changes import _known, add_disks, list_disks
 from mys3d.duties.duty import run_duties
@@ -79,7 +79,7 @@ class Operator:
         node = self.grid[0]
         parts = {"ports": self.ports, "missing": node.missing, "scrub": node.scrub, "request": request, "caller": None}
         parts |= {"configured": Configured(data), "use_data_directory": self._use, "confirm_move": lambda: None}
-        function, names = HANDLERS[type(request)]
+        function, names = handler_of(request)
         return await function(**{name: parts[name] for name in names})
 
     async def refusal(self, request, **more):
