@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+import mys3d.importer.work  # noqa: F401 # in a thread, virtual time would run on meanwhile
 from mys3d.admin.transfer import import_control
 from mys3d.importer.duty import Importing
 from mys3d.importer.source import NULL, Changed, Details, Download, History, Identified, SourceVersion, Unreadable

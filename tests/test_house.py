@@ -22,7 +22,7 @@ ONE_FORM = re.compile(r"Form\.(?:COPIES|SHARDS)|(?<!class )\b(?:CodedBlob|Replic
 HIDES_ERRORS = re.compile(r"\.(?:exists|is_dir|is_file)\(\)|\.r?glob\(")
 KEEPING_FILES = ("audit", "backup", "blobs", "config", "consensus", "filesystem", "node", "peers")
 # What these do not find is neither deleted nor replaced.
-MAY_HIDE_ERRORS = {"mys3d/filesystem/manual.py", "mys3d/node/gateways/machine.py", "mys3d/node/waking.py"}
+MAY_HIDE_ERRORS = {"mys3d/filesystem/manual.py", "mys3d/node/waking.py"}
 MAY_TELL_FORMS_APART = {
     # The rows, and the interface itself.
     "mys3d.registry.references",

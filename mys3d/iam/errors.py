@@ -9,8 +9,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from mys3d.errors import Reason, Rejected, S3Error, is_standard, message_of
+from mys3d.iam import wire
 from mys3d.messages import Message, Value
 from mys3d.s3 import errors
+from mys3d.s3.message import Response
 
 CATALOGUE: Final[Mapping[str, int]] = {
     "AccessDenied": 403,
@@ -101,3 +103,10 @@ def of_s3(error: S3Error) -> S3Error:
     code = error.code if error.code in CATALOGUE else _OF_S3.get(error.code, "ValidationError")
     known = errors.CATALOGUE.get(error.code)
     return S3Error(code, error.record or error.message or ("" if known is None else known.message))
+
+
+def response_of(error: S3Error, namespace: str, request_id: str) -> Response:
+    """`error` has a code of the catalogue."""
+    status = CATALOGUE[error.code]
+    document = wire.write_error(error.code, error.message, namespace, request_id, is_ours=status >= 500)
+    return Response(status, [wire.CONTENT_TYPE], document)

@@ -1,86 +1,26 @@
-"""Requests of IAM and STS, which share the S3 port with S3.        Floor: iam. Called by: node.
+"""Separates the requests of IAM and STS from those of S3, and loads these APIs for the first one.
 
-Law: a form that is posted to the root of the port, in the body or as a query, is for IAM or STS; everything else is for
-S3, as if this were not here. Nothing of a form is used before its signature was verified, except the name of an action
-that needs none.
-Source: IAM API Reference, "Making query requests"; "Signing AWS API requests" (Version 4).
+Invariant: a form that is posted to the root of the port, in the body or as a query, is for IAM or STS; everything else
+is for S3, as if this were not here.
 """
 
-import hashlib
-import math
-from collections.abc import Awaitable, Mapping
-from typing import Final
+from collections.abc import Awaitable
 
-from msgspec.structs import replace
-
-from mys3d import limits
-from mys3d.api import pipeline
-from mys3d.api.authenticate import verify_claim
-from mys3d.api.restrictions import Granted, ToAccount
 from mys3d.api.services import Services
-from mys3d.auth.issuers import Claims
-from mys3d.engine.budget import Reservation
-from mys3d.errors import Rejected, S3Error
-from mys3d.iam import (
-    attached,
-    entities,
-    errors,
-    groups,
-    keys,
-    passwords,
-    policies,
-    providers,
-    report,
-    roles,
-    sts,
-    sts_identities,
-    sts_roles,
-    summary,
-    users,
-    wire,
-)
-from mys3d.iam.actions import IAM, TABLE, Row
-from mys3d.operations.answering import HttpExchange, failure_of
-from mys3d.operations.call import Call
+from mys3d.errors import S3Error, Unavailable
+from mys3d.iam import errors, wire
+from mys3d.iam.actions import IAM
 from mys3d.operations.dispatch import dispatch
-from mys3d.operations.payload import Payload, read_whole
-from mys3d.policy.decide import ANONYMOUS, Resource
-from mys3d.policy.facts import Context, Principal
-from mys3d.s3 import message, promises, sigv4, uri
+from mys3d.runtime.software import installation
+from mys3d.s3 import uri
 from mys3d.s3.message import BodySource, Request, Response
-
-FAMILIES: Final = (
-    attached,
-    entities,
-    groups,
-    keys,
-    passwords,
-    policies,
-    providers,
-    report,
-    roles,
-    sts,
-    sts_identities,
-    sts_roles,
-    summary,
-    users,
-)  # importing them fills the table
-
-_XML: Final = (b"content-type", b"text/xml")
 
 
 def serve(services: Services, request: Request, body: BodySource) -> Awaitable[Response]:
     """Answer one request of any service. Never raises anything but cancellation, as `dispatch`."""
     if not is_query(request, services.domains):
         return dispatch(services, request, body)
-    return pipeline.serve(_Action(services, request, body))
-
-
-def serve_sign_in(services: Services, request: Request, body: BodySource, user_info: Claims) -> Awaitable[Response]:
-    """Answer the console's AssumeRoleWithWebIdentity. No request from the network can carry `user_info`."""
-    action = _Action(services, request, body)
-    action.user_info = user_info
-    return pipeline.serve(action)
+    return _serve_action(services, request, body)
 
 
 def is_query(request: Request, domains: tuple[str, ...]) -> bool:
@@ -92,88 +32,11 @@ def is_query(request: Request, domains: tuple[str, ...]) -> bool:
     return is_form and not uri.bucket_of_host(request.header(b"host") or "", domains)
 
 
-class _Action(HttpExchange):
-    """A form with an action of IAM or STS."""
+async def _serve_action(services: Services, request: Request, body: BodySource) -> Response:
+    try:
+        await installation().load("mys3d.iam.exchange")
+    except Unavailable as error:
+        return errors.response_of(S3Error("ServiceUnavailable", str(error)), IAM.namespace, request.id)
+    from mys3d.iam.exchange import serve_action
 
-    user_info: Claims | None = None
-
-    async def authenticate(self) -> None:
-        """The signature covers the form, so that is read first."""
-        services, request, event = self.services, self.request, self.event
-        headers = message.texts(request.headers)
-        event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
-        payload = Payload(self.body, promises.read(headers))
-        self.held = Reservation(services.budget)
-        payload.hurry(limits.form_head_seconds)
-        form = await read_whole(payload, limits.query_form_bytes_max, self.held)
-        payload.hurry(math.inf)
-        if form and request.raw_query:
-            raise S3Error("ValidationError", "Expected parameters in the body or in the query, found both.")
-        self._texts = wire.read_form(form or request.raw_query)
-        self._row = row = _row(self._texts)
-        self.declaration, event.operation = row.declaration, row.name
-        event.caller = caller = await _caller(services, request, form, row)
-        if caller.via is not None and not caller.session and row.service is IAM:
-            why = "Temporary credentials of a user cannot call IAM: use an access key, or a role."
-            raise S3Error("AccessDenied", why)
-        context = Context(request.remote, request.scheme == "https", headers, {}, services.ports.clock.now)
-        origin = services.endpoint or f"{request.scheme}://{headers.get('host', '')}"
-        call = Call(services, caller, row.declaration.permission, payload, origin, context=context, event=event)
-        self._call = replace(call, user_info=self.user_info)
-
-    async def read(self) -> Mapping[str, object]:
-        self._record = wire.bind(self._row.record, self._texts)
-        return self._texts
-
-    def demand(self) -> pipeline.Demand | None:
-        row, call = self._row, self._call
-        if row.on is None:
-            return None
-        place = row.on(call, self._record)
-        context = replace(call.context, said={} if row.said is None else row.said(call, self._record))
-        refusal = S3Error("AccessDenied", f"You are not authorized to perform {call.action} on {place}")
-        return pipeline.Demand(Resource(arn=place), context, refusal)
-
-    async def granted(self) -> Granted:
-        grants = self._row.grants
-        return ToAccount() if grants is None else await grants(self._call, self._record)
-
-    async def run(self) -> Response:
-        row = self._row
-        result = await row.run(self._call, self._record)
-        return Response(200, [_XML], wire.write_answer(row.name, row.service.namespace, result, self.request.id))
-
-    def translate(self, error: Exception) -> S3Error:
-        if isinstance(error, Rejected):
-            return errors.of_rejected(error)
-        return errors.of_s3(error if isinstance(error, S3Error) else failure_of(self.request, error))
-
-    def render(self, error: S3Error) -> Response:
-        status, row = errors.CATALOGUE[error.code], TABLE.get(self.event.operation)
-        namespace = (IAM if row is None else row.service).namespace
-        document = wire.write_error(error.code, error.message, namespace, self.request.id, is_ours=status >= 500)
-        return Response(status, [_XML], document)
-
-
-def _row(texts: dict[str, str]) -> Row:
-    """The action that a form names. Raises S3Error MissingAction, InvalidAction."""
-    name, version = texts.pop("Action", ""), texts.pop("Version", "")
-    if not name:
-        raise S3Error("MissingAction", "The form has no parameter Action.")
-    row = TABLE.get(name)
-    if row is None or version != row.service.version:
-        shown = name[: limits.audit_text_chars_max]
-        raise S3Error("InvalidAction", f"mys3d has no action {shown} of version {version or 'none'}")
-    return row
-
-
-async def _caller(services: Services, request: Request, form: bytes, row: Row) -> Principal:
-    """Who signed a form. Raises S3Error, Unavailable."""
-    if request.header(b"authorization") is None:
-        if row.is_signed:
-            raise S3Error("MissingAuthenticationToken", "The request is not signed.")
-        return ANONYMOUS
-    content = hashlib.sha256(form).hexdigest()
-    claim = sigv4.read_claim(request, services.ports.clock.now(), row.service.name, content)
-    caller, _ = await verify_claim(services, request, claim)
-    return caller
+    return await serve_action(services, request, body)

@@ -14,6 +14,7 @@ from mys3d.errors import S3Error
 from mys3d.s3 import uri, xml
 
 FORM_TYPE: Final = "application/x-www-form-urlencoded"
+CONTENT_TYPE: Final = (b"content-type", b"text/xml")  # of responses
 _MEMBER: Final = "member"
 
 

@@ -4,13 +4,10 @@ Law: the job's row is the only state, so another leader or the restarted node co
 answers, it stops only the import and never the node: the job would otherwise end one leader after the other.
 """
 
-from collections.abc import Awaitable, Callable
 from functools import partial
-from pathlib import Path
 from typing import Final
 
 import structlog
-import trio
 from msgspec.structs import replace
 
 from mys3d import limits
@@ -18,38 +15,26 @@ from mys3d.admin.transfer import import_control
 from mys3d.api.services import Services
 from mys3d.duties.duty import Duty, is_in_charge
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
-from mys3d.importer.job import Job
-from mys3d.importer.live.store import open_store
 from mys3d.importer.progress import Progress, shortened
-from mys3d.importer.setup import Setup, forget_setup
-from mys3d.importer.source import Source, Unusable
-from mys3d.importer.transfer import Transfers, abort_uploads
-from mys3d.importer.volume.reader import open_volume
-from mys3d.importer.walk import first_of
+from mys3d.importer.source import OpenSource, Unusable
 from mys3d.messages import Message
-from mys3d.model.imports import Import, Options, Phase
+from mys3d.model.imports import Import, Phase
 from mys3d.ports import Ports
 from mys3d.registry import buckets, imports
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import BeginImport, ConfirmImport, FinishImport, ForgetImport
-from mys3d.remote.address import Address, Credentials
 from mys3d.runtime.backoff import next_delay
+from mys3d.runtime.software import installation
 
 log = structlog.get_logger("mys3d.importer")
 
-OpenSource = Callable[[Ports, Options, Address, Credentials], Awaitable[Source]]
-
-
-async def open_source(ports: Ports, options: Options, address: Address, credentials: Credentials) -> Source:
-    if options.node:
-        return await open_volume(ports, Path(options.address))
-    return await open_store(ports, address, credentials)
+_WORK: Final = "mys3d.importer.work"  # the rest of the importer, which most nodes never need
 
 
 class Importing:
     """The part of one node."""
 
-    def __init__(self, ports: Ports, services: Services, opener: OpenSource = open_source) -> None:
+    def __init__(self, ports: Ports, services: Services, opener: OpenSource | None = None) -> None:
         self._ports, self._services, self._open = ports, services, opener
         self._pause_seconds = limits.import_retry_seconds
         changes = (BeginImport, ConfirmImport, FinishImport)
@@ -92,10 +77,10 @@ class Importing:
     async def _run(self, progress: Progress) -> str:
         """Return why the job cannot continue now. One that has never reached its source fails."""
         try:
-            try:
-                await self._work(progress)
-            except ExceptionGroup as group:
-                raise first_of(group) from None
+            await installation().load(_WORK)
+            from mys3d.importer.work import open_source, run_import
+
+            await run_import(self._ports, self._services, self._open or open_source, progress, self._own_job)
         except RowDamaged as damage:
             raise self._ports.registry.report_corruption(damage) from damage
         except (Unusable, Unavailable, OutcomeUnknown, Rejected) as error:
@@ -116,48 +101,20 @@ class Importing:
             progress.job = replace(progress.job, phase=Phase.FAILED)
         return why
 
-    async def _work(self, progress: Progress) -> None:
-        ports, services = self._ports, self._services
-        source = await self._open(ports, progress.job.options, *import_control.source_of(ports, services.vault))
-        setup = Setup(services, source.identity)
-        transfers = Transfers(ports, services.budget, source, setup.encryption_for)
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._keep_saving, progress, transfers, nursery.cancel_scope)
-            await Job(ports, source, setup, transfers, progress).run()
-            nursery.cancel_scope.cancel()
-
-    async def _keep_saving(self, progress: Progress, transfers: Transfers, work: trio.CancelScope) -> None:
-        """Also ends the work when the job was cancelled, or this node no longer leads."""
-        counted_before = progress.job.copied.copied_bytes + _copied_in_walk(progress.job)
-        while True:
-            await trio.sleep(limits.import_save_seconds)
-            own, job = self._own_job(), progress.job
-            if own is None or own.id != job.id:
-                work.cancel()
-                return
-            counted = job.copied.copied_bytes + _copied_in_walk(job) - counted_before
-            moving = max(0, transfers.moved_bytes - counted) if job.phase is Phase.COPYING else 0
-            why = shortened(transfers.obstacle) or ("" if moving > job.moving_bytes else job.error)
-            progress.job = replace(job, moving_bytes=moving, error=why)
-            try:
-                await progress.save()
-            except Unavailable as error:  # an election must not end the copy of a large object
-                log.debug("import.not_saved", why=str(error))
-
     async def _forget(self) -> None:
         """Delete what finished imports have left."""
         ports, start = self._ports, b""
         await import_control.resume_lifecycle(ports, await ports.registry.scan(imports.paused_ids))
+        await installation().load(_WORK)
+        from mys3d.importer.setup import forget_setup
+        from mys3d.importer.transfer import abort_uploads
+
         for bucket, _ in await ports.registry.scan(lambda rows: list(buckets.names(rows))):
             await abort_uploads(ports, bucket)
         await forget_setup(ports)
         while imports.is_forgetting(ports.registry.view()):
             start = next(iter(await ports.registry.scan(partial(imports.next_records, start=start))), start)
             await ports.registry.propose(ForgetImport(start))
-
-
-def _copied_in_walk(job: Import) -> int:
-    return job.walk.copied_bytes if job.phase is Phase.COPYING else 0
 
 
 def _longer(seconds: float) -> float:

@@ -4,16 +4,17 @@ Law: a source is only read. It never reports a key or version as absent unless i
 imported copy. Its methods raise Unavailable when the source as a whole does not answer, and may then be called again.
 """
 
-from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from typing import Final, Protocol
 
 import msgspec
 
-from mys3d.model.imports import BucketSetup, IamSetup
+from mys3d.model.imports import BucketSetup, IamSetup, Options
 from mys3d.model.locks import Lock
 from mys3d.model.names import Instant
 from mys3d.model.objects import Checksum, Content
+from mys3d.ports import Ports
+from mys3d.remote.address import Address, Credentials
 
 NULL: Final = "null"  # the id of a version that was written while its bucket kept no versions
 
@@ -62,8 +63,7 @@ class History(msgspec.Struct, frozen=True):
     obstacle: str = ""  # a sentence: why they are unknown. `versions` is empty then
 
 
-@dataclass(frozen=True, slots=True)
-class Download:
+class Download(msgspec.Struct, frozen=True):
     """One version. `read(start, stop)` yields exactly these bytes, a few MiB at a time, or raises as `open` does."""
 
     details: Details
@@ -133,3 +133,6 @@ class Source(Protocol):
     async def open(self, bucket: str, version: SourceVersion) -> Download:
         """A small version costs one request, together with its bytes. Raises Unreadable, Changed."""
         ...
+
+
+OpenSource = Callable[[Ports, Options, Address, Credentials], Awaitable[Source]]

@@ -57,6 +57,7 @@ buffer_demand_requests: Final = 1000  # A reusable buffer that so many requests 
 buffers_excess_bytes_max: Final = 64 * MIB  # The size of these further buffers together.
 buffer_filled_percent_min: Final = 90  # A further buffer is reusable only if its first request fills this much of it.
 give_back_seconds: Final = 10.0  # Free memory is returned to the kernel this often: 5 ms each time under full load.
+import_libraries_after_seconds: Final = 5.0  # After a start, so that the first requests do not wait for the imports.
 huge_pages_seconds_min: Final = 5.0  # A process moves its memory into huge pages this long after its start.
 huge_pages_seconds_max: Final = 3600.0  # It repeats that at doubling intervals, up to this one.
 huge_pages_unused_percent_max: Final = 5  # The share of a huge page that may have been unused before.

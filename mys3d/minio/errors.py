@@ -8,11 +8,15 @@ Source: answers of MinIO that its clients compare: `mc`, Terraform's provider, A
 from collections.abc import Mapping
 from typing import Final
 
+import msgspec
+
 from mys3d.errors import Reason, Rejected, S3Error, is_standard, message_of
 from mys3d.messages.adapter import has_wording
 from mys3d.model.access import bare
 from mys3d.s3 import errors
+from mys3d.s3.message import Request, Response
 
+JSON: Final = (b"content-type", b"application/json")
 INVALID: Final = "XMinioAdminInvalidArgument"
 NO_SUCH_USER: Final = "XMinioAdminNoSuchUser"
 NO_SUCH_GROUP: Final = "XMinioAdminNoSuchGroup"
@@ -74,3 +78,14 @@ def of_s3(error: S3Error) -> S3Error:
     """An error that S3 has too, such as one of the signature, with its sentence."""
     known = errors.CATALOGUE.get(error.code)
     return S3Error(error.code, error.message or ("" if known is None else known.message))
+
+
+def response_of(error: S3Error, request: Request) -> Response:
+    document = {
+        "Code": error.code,
+        "Message": error.message,
+        "Resource": request.raw_path.decode("latin-1"),
+        "RequestId": request.id,
+        "HostId": "",
+    }
+    return Response(status_of(error.code), [JSON], msgspec.json.encode(document))

@@ -17,6 +17,7 @@ from mys3d.blobs.space import measure_beside
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.volume import SCARCE
 from mys3d.config import NodeConfig
+from mys3d.consensus import linked_store  # noqa: F401 # `ownership.rewritten` may need it after an upgrade
 from mys3d.consensus.consensus import StoreAhead
 from mys3d.consensus.identity import JournalForgot, VoteRenounced
 from mys3d.consensus.segments import JournalDamaged, JournalForeign

@@ -11,7 +11,7 @@ import re
 import threading
 from collections.abc import AsyncGenerator, Callable, Mapping
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 import trio
@@ -25,13 +25,11 @@ from mys3d.ports import Clock, Entropy, Http, HttpAnswer, HttpRequest, Streamed
 from mys3d.remote.address import Address, Credentials, corrected
 from mys3d.remote.errors import ChecksumMismatch, Refused
 from mys3d.remote.pacing import Pacer, is_known_to_need_pauses, makes_version
+from mys3d.remote.protocol import Protocol
 from mys3d.runtime.backoff import backoff_delay, retry_seconds
 from mys3d.runtime.threads import in_turn
 from mys3d.s3.signer import Signer, query_of
 from mys3d.s3.uri import encode
-
-if TYPE_CHECKING:
-    from mys3d.remote.protocol import Protocol
 
 _NOTHING: Final[Mapping[str, str]] = {}
 _MD5_ETAG: Final = re.compile(r"[0-9a-f]{32}")
@@ -46,19 +44,17 @@ _loading: Final = threading.Lock()
 
 
 @cache
-def _import_protocol() -> "Protocol":
-    from mys3d.remote.protocol import Protocol
-
+def _import_protocol() -> Protocol:
     return Protocol()
 
 
-def load_protocol() -> "Protocol":
+def load_protocol() -> Protocol:
     """Import botocore, once. This blocks for about a tenth of a second."""
     with _loading:
         return _import_protocol()
 
 
-async def _protocol() -> "Protocol":
+async def _protocol() -> Protocol:
     is_loaded = _import_protocol.cache_info().currsize
     return _import_protocol() if is_loaded else await trio.to_thread.run_sync(load_protocol)
 

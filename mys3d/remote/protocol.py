@@ -1,6 +1,6 @@
 """S3's wire protocol by botocore: serializing, parsing and retry rules.        Floor: remote.
 
-Called by: client, which imports this module in a thread at its first request.
+botocore takes a tenth of a second to import, so that happens only when a `Protocol` is made.
 Law: nothing here waits. An answer is not trusted: a document that does not fit the operation raises Unavailable.
 Source: S3 API, "Error responses"; CompleteMultipartUpload, which may report an error with status 200.
 """
@@ -12,15 +12,6 @@ from datetime import datetime
 from typing import Any, Final, NamedTuple
 from urllib.parse import parse_qsl, unquote_plus
 
-from botocore.awsrequest import AWSResponse, HeadersDict
-from botocore.exceptions import ParamValidationError
-from botocore.loaders import Loader
-from botocore.model import ServiceModel
-from botocore.parsers import ResponseParserError, RestXMLParser
-from botocore.retries.standard import RetryContext, ThrottledRetryableChecker, TransientRetryableChecker
-from botocore.serialize import create_serializer
-from botocore.utils import parse_timestamp
-
 from mys3d.errors import Unavailable
 from mys3d.messages import Message, verbatim
 from mys3d.ports import HttpAnswer
@@ -28,7 +19,7 @@ from mys3d.remote.errors import Refused, printable
 
 _ROOT: Final = re.compile(rb"\s*(?:<\?xml[^>]*>\s*)?<([\w:!]+)")
 _REGION: Final = re.compile(r"[\w.-]{1,64}", re.ASCII)
-_PARSE_ERRORS: Final = (ResponseParserError, ValueError, TypeError, LookupError, AttributeError, RecursionError)
+_PARSE_ERRORS: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 _URL_ENCODED: Final = frozenset({"Key", "Prefix", "Delimiter", "StartAfter", "KeyMarker", "NextKeyMarker"})
 # Beside botocore's rules, of which older releases lack 429: the request was damaged or cut off on its way.
 _TRANSIENT_STATUSES: Final = (408, 429)
@@ -48,6 +39,13 @@ class Protocol:
     """botocore's model of S3. Creating it reads a file and takes about 50 ms."""
 
     def __init__(self) -> None:
+        from botocore.loaders import Loader
+        from botocore.model import ServiceModel
+        from botocore.parsers import ResponseParserError, RestXMLParser
+        from botocore.retries.standard import ThrottledRetryableChecker, TransientRetryableChecker
+        from botocore.serialize import create_serializer
+
+        self._parse_errors: Final[tuple[type[Exception], ...]] = (ResponseParserError, *_PARSE_ERRORS)
         loader = Loader([Loader.BUILTIN_DATA_PATH], include_default_search_paths=False)
         self._model: Final = ServiceModel(loader.load_service_model("s3", "service-2"))
         self._serializer: Final = create_serializer("rest-xml")
@@ -56,6 +54,8 @@ class Protocol:
 
     def serialize(self, operation: str, parameters: Mapping[str, object]) -> Serialized:
         """`parameters`: as boto3 takes them, without Bucket. Raises Unavailable if they are not valid."""
+        from botocore.exceptions import ParamValidationError
+
         try:
             request = self._serializer.serialize_to_request(
                 {"Bucket": "bucket", **parameters}, self._model.operation_model(operation)
@@ -79,7 +79,7 @@ class Protocol:
             parsed: dict[str, Any] = self._parser.parse(_response(answer, body), model.output_shape)
             del parsed["ResponseMetadata"]
             _check_and_decode(parsed, is_encoded=parsed.get("EncodingType") == "url")
-        except _PARSE_ERRORS as error:
+        except self._parse_errors as error:
             raise Unavailable(Message("remote.invalid-response", operation=operation)) from error
         return parsed | {"Body": answer.body} if model.has_streaming_output else parsed
 
@@ -89,6 +89,9 @@ class Protocol:
         return self._refused(answer) if is_error else None
 
     def _refused(self, answer: HttpAnswer) -> Refused:
+        from botocore.awsrequest import AWSResponse
+        from botocore.retries.standard import RetryContext
+
         error = self._error_document(answer)
         code, message, region = (_text(error.get(name)) for name in ("Code", "Message", "Region"))
         status = 500 if answer.status < 300 else answer.status  # as botocore counts an error inside a 200
@@ -110,7 +113,7 @@ class Protocol:
             return {}
         try:
             parsed = self._parser.parse(_response(answer, answer.body.strip()) | {"status_code": 400}, None)
-        except _PARSE_ERRORS:
+        except self._parse_errors:
             return {}
         error = parsed.get("Error", {}) | parsed  # an <Error> with a namespace has its fields at the top
         return {} if error.get("Code") == "400" else dict(error)  # botocore's code for a document that is not XML
@@ -122,6 +125,8 @@ def _root(body: bytes) -> str:
 
 
 def _response(answer: HttpAnswer, body: bytes) -> dict[str, object]:
+    from botocore.awsrequest import HeadersDict
+
     return {"status_code": answer.status, "headers": HeadersDict(answer.headers), "body": body}
 
 
@@ -134,6 +139,8 @@ def _timestamp(value: str) -> datetime | None:
     with suppress(ValueError):
         if value.endswith("Z"):
             return datetime.fromisoformat(value)  # botocore's parser would take most of the time of a listing
+    from botocore.utils import parse_timestamp
+
     try:
         parsed: datetime = parse_timestamp(value)
     except (ValueError, RuntimeError, OverflowError):

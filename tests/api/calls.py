@@ -12,6 +12,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from msgspec import inspect
 
+import mys3d.iam.exchange  # fills the table
+import mys3d.minio.exchange  # noqa: F401 # fills the table
 from mys3d.admin import calls
 from mys3d.admin.fields import fields_of, kind_of
 from mys3d.auth import sessions

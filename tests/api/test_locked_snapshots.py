@@ -130,7 +130,7 @@ class Attack:
 @pytest.fixture
 async def attack(root: Any, papers_of: Any, monkeypatch: pytest.MonkeyPatch) -> Attack:
     sign_at_now(monkeypatch)
-    monkeypatch.setattr("mys3d.minio.front.seal", lambda *given: seal(*given, PBKDF2))  # Argon2 takes long
+    monkeypatch.setattr("mys3d.minio.exchange.seal", lambda *given: seal(*given, PBKDF2))  # Argon2 takes long
     return Attack(root, papers_of(0).authority)
 
 

@@ -134,7 +134,7 @@ async def world(stranger: Any, monkeypatch: pytest.MonkeyPatch) -> World:
 
     idle = Idle(**{each.name: getattr(parts.calls, each.name) for each in fields(Calls)} | {"restart": lambda: None})
     node, root = Node(replace(parts, calls=idle)), Client(parts.services, None)
-    monkeypatch.setattr("mys3d.minio.front.seal", lambda *given: seal(*given, PBKDF2))  # Argon2 takes long
+    monkeypatch.setattr("mys3d.minio.exchange.seal", lambda *given: seal(*given, PBKDF2))  # Argon2 takes long
     await _add_entities(node, root)
     await _add_buckets(root)
     made = World(node, await _callers(node, root))

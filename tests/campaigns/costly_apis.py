@@ -20,7 +20,9 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-import mys3d.console.pages  # noqa: F401 (it fills the table of pages)
+import mys3d.console.pages
+import mys3d.iam.exchange  # fills the table
+import mys3d.minio.exchange  # noqa: F401 # fills the table
 from mys3d import limits
 from mys3d.admin.calls import CALLS, Right
 from mys3d.bench.sign import Keys

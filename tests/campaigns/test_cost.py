@@ -21,6 +21,8 @@ from urllib.parse import urlencode
 
 import pytest
 
+import mys3d.iam.exchange  # fills the table
+import mys3d.minio.exchange  # noqa: F401 # fills the table
 from mys3d import limits
 from mys3d.admin.calls import CALLS
 from mys3d.bench.measure import resident_bytes_max

@@ -14,6 +14,7 @@ from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+import mys3d.iam.exchange  # noqa: F401 # fills the table
 from mys3d.iam.front import serve
 from mys3d.model.names import AccessKey
 from mys3d.policy.ready_made import text_of

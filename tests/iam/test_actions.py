@@ -3,10 +3,10 @@
 import botocore.session
 import pytest
 
-from mys3d.iam import front
+from mys3d.iam import exchange
 from mys3d.iam.actions import TABLE, Row
 
-assert front.FAMILIES
+assert exchange.FAMILIES
 SESSION = botocore.session.get_session()  # it keeps the models that it has read
 OF_MINIO = {"WebIdentityAccessToken", "WebIdentityRefreshToken"}  # which its clients send as well
 

@@ -64,7 +64,7 @@ NEVER_IN_THE_CONSOLE = (
     "backup/export/", "bench/", "cli/bench/", "cli/kubernetes/", "minio/metrics.py", "minio/usage.py", "node/offline/",
     "peers/join.py",
     # The terminal of a node that starts.
-    "blobs/roster.py", "consensus/generation_files.py", "consensus/mirrors/alignment.py", "node/gateways/process.py",
+    "blobs/roster.py", "consensus/generation_files.py", "consensus/mirrors/alignment.py",
     "node/identity/", "node/mirrors/keeper.py", "node/mirrors/starting.py", "peers/identity.py",
     # The log.
     "consensus/applier.py", "consensus/comparing.py", "consensus/mirrors/snapshots.py", "consensus/snapshot.py",

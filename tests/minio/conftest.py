@@ -10,6 +10,7 @@ from urllib.parse import quote, urlencode
 import pytest
 import trio
 
+import mys3d.minio.exchange  # noqa: F401 # fills the table
 from mys3d.admin.services import Services as Parts
 from mys3d.api.services import Services
 from mys3d.auth.issuers import Issuers

@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d.minio.calls import TABLE, Fields, call
-from mys3d.minio.front import FAMILIES
+from mys3d.minio.exchange import FAMILIES
 from mys3d.model.declarations import Impact
 
 

@@ -181,7 +181,6 @@ class Workers:
         patches.set(process, "meters", SimpleNamespace(take_counts=list))  # all nodes share those of this process
         patches.set(machine, "LoadMeter", lambda: SimpleNamespace(take=Load))
         patches.set(outside, "time", SimpleNamespace(monotonic=trio.current_time))
-        patches.set(pool, "_software", lambda: "simulated")
         patches.set(pool.Pool, "_live", lambda own: self._live(own))  # a function binds to the pool
         patches.set(life, "serve_front", _serve_front_with_workers)
 

@@ -18,16 +18,19 @@ from mys3d.cli.run.huge_pages import keep_collapsing
 from mys3d.cli.run.lifeline import cancel_when_stdin_closes
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.filesystem import modes
+from mys3d.runtime.software import import_libraries
 from mys3d.runtime.ticks import AlignedClock
 
 
-def run_until_stopped(node: Callable[[], Awaitable[None]], *, until_stdin_closes: bool) -> None:
+def run_until_stopped(
+    node: Callable[[], Awaitable[None]], *, until_stdin_closes: bool, is_temporary: bool = False
+) -> None:
     """Run `node` to its end. Errors that an operator can fix end the command with one sentence."""
     modes.keep_private()
     bound_heaps()
     _share_the_interpreter()
     with as_failures(OSError, ExceptionGroup, Failure, OutcomeUnknown, Rejected, Unavailable):
-        trio.run(_serve, node, until_stdin_closes, clock=AlignedClock())
+        trio.run(_serve, node, until_stdin_closes, is_temporary, clock=AlignedClock())
 
 
 def run_child(work: Callable[[], Awaitable[None]]) -> None:
@@ -65,13 +68,15 @@ def _drop_instruments() -> None:
     runner.instruments = runner.instruments.data  # type: ignore[assignment] # the loop only asks which hooks it has
 
 
-async def _serve(node: Callable[[], Awaitable[None]], until_stdin_closes: bool) -> None:
+async def _serve(node: Callable[[], Awaitable[None]], until_stdin_closes: bool, is_temporary: bool) -> None:
     _drop_instruments()
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_cancel_on_signal, signals, nursery.cancel_scope)
             if until_stdin_closes:
                 nursery.start_soon(cancel_when_stdin_closes, nursery.cancel_scope)
+            if not is_temporary:
+                nursery.start_soon(import_libraries)
             nursery.start_soon(_give_memory_back)
             nursery.start_soon(keep_collapsing)
             await node()

@@ -17,9 +17,9 @@ from typing import Any, Final
 import click
 
 from mys3d.cli.configuration import announce, config_of, node_options, only_node
-from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, failure_of
+from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, as_failures, failure_of
 from mys3d.cli.installed_service import NAME, installed_service, is_the_service
-from mys3d.cli.loading import import_postponed, postpone_dataclass_methods, uncollected
+from mys3d.cli.loading import uncollected
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node, start_command
 from mys3d.cli.output import echo
 from mys3d.cli.profiles import refuse_profile
@@ -321,18 +321,18 @@ def _serve(
     *,
     is_temporary: bool = False,
 ) -> None:
-    if is_temporary:
-        postpone_dataclass_methods()
     with uncollected():
+        from mys3d.runtime.software import installation
+
+        software = installation()
         from mys3d.cli.run.account import settle
         from mys3d.cli.run.console_link import console_line, offering_link
         from mys3d.cli.run.last_start import note_start
         from mys3d.cli.run.serving import run_until_stopped
         from mys3d.node.life import RunningNode
         from mys3d.node.running import run_node
-
-        if not is_temporary:
-            import_postponed()
+    with as_failures(Unavailable):
+        software.check()  # an upgrade during the imports would have mixed two versions
     settle(config)
 
     def say_ready(offer_link: Callable[[], None], node: RunningNode) -> None:
@@ -359,7 +359,7 @@ def _serve(
         echo(f"mys3d: {joined.name} has joined; it catches up while it serves")
         await run(joined)
 
-    run_until_stopped(live, until_stdin_closes=until_stdin_closes)
+    run_until_stopped(live, until_stdin_closes=until_stdin_closes, is_temporary=is_temporary)
 
 
 async def _join(

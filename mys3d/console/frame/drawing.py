@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol
 from urllib.parse import quote, unquote, urlencode, urlsplit
 
 import segno
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from jinja2 import DictLoader, Environment, StrictUndefined
 from markupsafe import Markup, escape
 from quart import Response
 
@@ -29,6 +29,13 @@ from mys3d.messages.records import Style
 from mys3d.model.admin_calls import is_loopback
 
 _HERE: Final = Path(__file__).parents[1]
+# All files are read with the code, because an upgrade may replace them under a running node.
+_TEMPLATES: Final = {
+    path.relative_to(_HERE / "templates").as_posix(): path.read_text("utf-8")
+    for path in (_HERE / "templates").rglob("*.html")
+}
+_ICONS: Final = {path.stem: path.read_text("utf-8") for path in sorted((_HERE / "icons").glob("*.svg"))}
+_STATIC: Final = {path.name: path.read_bytes() for path in (_HERE / "static").iterdir()}
 _KINDS: Final = {
     ".js": "text/javascript; charset=utf-8",
     ".css": "text/css; charset=utf-8",
@@ -58,7 +65,7 @@ class Drawn(Protocol):
 @cache
 def _templates() -> Environment:
     found = Environment(
-        loader=FileSystemLoader(_HERE / "templates"),
+        loader=DictLoader(_TEMPLATES),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,
@@ -119,17 +126,17 @@ def count(number: int, language: str = words.ENGLISH) -> str:
 @cache
 def icon(name: str) -> Markup:
     """One of the files in `icons`, in the colour and the size of the text around it."""
-    assert (_HERE / "icons" / f"{name}.svg").is_file(), f"there is no icon {name}"
+    assert name in _ICONS, f"there is no icon {name}"
     return Markup('<span class="icon icon-{}" aria-hidden="true"></span>').format(name)
 
 
 def _icon_styles() -> bytes:
     """A stylesheet with each icon as a custom property and a class, so that a long list does not repeat its paths."""
     rules = []
-    for path in sorted((_HERE / "icons").glob("*.svg")):
-        picture = quote(" ".join(path.read_text("utf-8").rpartition("-->")[2].split()), safe=" =:/<>")
-        rules.append(f':root {{ --icon-{path.stem}: url("data:image/svg+xml,{picture}"); }}')
-        rules.append(f".icon-{path.stem} {{ --icon: var(--icon-{path.stem}); }}")
+    for name, text in _ICONS.items():
+        picture = quote(" ".join(text.rpartition("-->")[2].split()), safe=" =:/<>")
+        rules.append(f':root {{ --icon-{name}: url("data:image/svg+xml,{picture}"); }}')
+        rules.append(f".icon-{name} {{ --icon: var(--icon-{name}); }}")
     return "\n".join(["/* Lucide, under the licence in lucide.LICENSE */", *rules]).encode()
 
 
@@ -148,7 +155,7 @@ def size(count: float, language: str = words.ENGLISH) -> str:
 @cache
 def _files() -> dict[str, tuple[bytes, str, str]]:
     """The files beside the pages: content, kind and digest by name."""
-    files = {path.name: path.read_bytes() for path in (_HERE / "static").iterdir()} | {"icons.css": _icon_styles()}
+    files = _STATIC | {"icons.css": _icon_styles()}
     return {
         name: (data, _KINDS[Path(name).suffix], hashlib.sha256(data).hexdigest()[:12]) for name, data in files.items()
     }

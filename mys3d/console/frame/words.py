@@ -13,14 +13,15 @@ ENGLISH: Final = "en"
 FRENCH: Final = "fr"
 NAMES: Final = {ENGLISH: "English", FRENCH: "Français"}
 CATALOGUES: Final = Path(__file__).parents[1] / "french"
+_FILES: Final = [path.read_bytes() for path in sorted(CATALOGUES.glob("*.json"))]  # before an upgrade replaces them
 
 
 @cache
 def french() -> dict[str, str]:
     """All catalogues as one."""
     found: dict[str, str] = {}
-    for path in sorted(CATALOGUES.glob("*.json")):
-        found |= json.loads(path.read_text("utf-8"))
+    for text in _FILES:
+        found |= json.loads(text)
     return found
 
 

@@ -17,6 +17,7 @@ from mys3d.filesystem import manual
 from mys3d.runtime.threads import in_turn
 
 _FOR_DEVELOPERS: Final = "\n## Develop\n"  # the last section of the index, whose pages are not installed
+_FILES: Final = {name: path.read_bytes() for name, path in manual.pages().items()}  # before an upgrade replaces them
 _rendered: Final[dict[str, Article]] = {}
 
 
@@ -32,7 +33,7 @@ async def show_help(visit: Visit) -> Response:
 def article(name: str) -> Article:
     """One of `manual.pages()`."""
     if name not in _rendered:
-        text = manual.pages()[name].read_text("utf-8")
+        text = _FILES[name].decode()
         if name == manual.INDEX:
             text = text.partition(_FOR_DEVELOPERS)[0]
         _rendered[name] = render(name, text, manual.pages())

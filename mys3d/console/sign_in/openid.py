@@ -31,7 +31,7 @@ from mys3d.console.frame.visit import Visit, inner, note_refusal, page
 from mys3d.console.sign_in.user_info import additional_claims, is_for_client
 from mys3d.errors import S3Error, Unavailable, message_of
 from mys3d.iam.actions import STS
-from mys3d.iam.front import serve_sign_in
+from mys3d.iam.exchange import serve_action
 from mys3d.iam.sts_trust import find_role
 from mys3d.messages import Message
 from mys3d.model.names import Instant
@@ -173,7 +173,7 @@ async def _assume(
         remote=remote,
         id=os.urandom(8).hex().upper(),
     )
-    reply = await reply_of(await serve_sign_in(parts.services, call, Given(body), user_info))
+    reply = await reply_of(await serve_action(parts.services, call, Given(body), user_info))
     found = reply.tree["AssumeRoleWithWebIdentityResult"]["Credentials"]
     ticket = entry.ticket_for(parts, found["AccessKeyId"], found["SessionToken"])
     if len(ticket) > limits.cookie_chars_max:  # a browser would drop it without a word

@@ -8,6 +8,7 @@ from typing import Final
 
 from mys3d.importer.source import Unusable
 from mys3d.messages import Message
+from mys3d.runtime.software import installation
 
 CHECKSUM_BYTES: Final = 32
 KEY: Final = bytes.fromhex("4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0")
@@ -20,7 +21,8 @@ def are_intact(blocks: Sequence[bytes]) -> list[bool]:
     if not blocks:
         return []
     try:
-        from mys3d.importer.volume.highway import digests  # other nodes do not need NumPy in their memory
+        installation().load_blocking("mys3d.importer.volume.highway")  # other nodes do not need NumPy in their memory
+        from mys3d.importer.volume.highway import digests
     except (ImportError, RuntimeError) as error:
         raise Unusable(_NO_NUMPY) from error
     computed = digests(KEY, [memoryview(block)[CHECKSUM_BYTES:] for block in blocks])

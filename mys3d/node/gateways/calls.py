@@ -1,6 +1,6 @@
 """What a node and its gateways say to each other.        Floor: composition root. Called by: both sides.
 
-Law: both run the same code (`machine.software`), so nothing here has a format number.
+Law: both run the same code (`runtime.software`), so nothing here has a format number.
 """
 
 from socket import socket

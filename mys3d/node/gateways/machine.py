@@ -10,8 +10,6 @@ import time
 from pathlib import Path
 from typing import Final
 
-from blake3 import blake3
-
 from mys3d import limits
 from mys3d.node.gateways.calls import Load
 from mys3d.runtime.background import Pacer
@@ -63,12 +61,3 @@ class Machine:
         names = {f"cpu{number}" for number in os.sched_getaffinity(0)}
         lines = (line.split() for line in text_of(self._root / "proc/stat").splitlines() if line.startswith("cpu"))
         return sum(int(line[4]) + int(line[5]) for line in lines if line[0] in names) / os.sysconf("SC_CLK_TCK")
-
-
-def software(package: Path = Path(__file__).parents[2]) -> str:
-    """A name for the code on disk, which an upgrade may replace under a running node. Empty: it cannot be read."""
-    try:
-        files = sorted((str(path), path.stat().st_mtime_ns, path.stat().st_size) for path in package.rglob("*.py"))
-    except OSError:
-        return ""
-    return blake3(repr(files).encode()).hexdigest()

@@ -13,7 +13,6 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from functools import cache
 from typing import Final
 
 import msgspec
@@ -38,6 +37,7 @@ from mys3d.node.services import settings_of
 from mys3d.registry import queries
 from mys3d.runtime.backoff import next_delay
 from mys3d.runtime.meters import Counter, Gauge
+from mys3d.runtime.software import installation
 from mys3d.runtime.spin_ups import spin_ups
 from mys3d.web.forwarded import Proxies
 from mys3d.web.front_config import App, FrontConfig
@@ -49,8 +49,6 @@ log = structlog.get_logger("mys3d.gateway")
 RUNNING: Final = Gauge("mys3d_gateways", "Running gateways: worker processes that serve S3 requests.")
 RUNNING.set(0)
 FAILURES: Final = Counter("mys3d_gateway_failures_total", "Gateways that did not start, died or hung.")
-
-_software: Final = cache(machine.software)  # a node that restarts within its process keeps its code
 
 
 @dataclass(eq=False, slots=True)
@@ -121,7 +119,6 @@ class Pool:
 
     async def run(self, app: App, front: FrontConfig) -> None:
         self._app, self._front = app, front
-        await trio.to_thread.run_sync(_software)
         self._ports.registry.on_replaced(lambda: self._note(None))
         meter = machine.LoadMeter()
         async with trio.open_nursery() as nursery:
@@ -298,7 +295,7 @@ class Pool:
         config = self._config
         return Setup(
             self._ports.node,
-            _software(),
+            installation().fingerprint,
             settings_of(config),
             tuple(map(str, config.proxies)),
             tuple(map(str, config.certificate or ())),

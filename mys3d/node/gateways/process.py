@@ -22,6 +22,7 @@ from mys3d.auth.vault import Vault
 from mys3d.blobs.outside import Location
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.node.gateways import machine, remote
@@ -39,6 +40,7 @@ from mys3d.ports.downloads import Downloads
 from mys3d.registry import keys
 from mys3d.runtime import meters
 from mys3d.runtime.buffers import Buffers
+from mys3d.runtime.software import installation
 from mys3d.runtime.spin_ups import spin_ups
 from mys3d.web import in_flight
 from mys3d.web.certificate import Certificate, checked_certificate
@@ -55,8 +57,8 @@ PROGRAM: Final = "mys3d.cli.gateway"
 async def run_gateway(encoded: bytes) -> None:
     """Serve until the node has gone. Raises Unavailable."""
     setup = msgspec.msgpack.decode(encoded, type=Setup)
-    if not setup.software or setup.software != machine.software():
-        raise Unavailable("the installed software is not the one that the node runs: restart the node")
+    if setup.software != installation().fingerprint:
+        raise Unavailable(Message("start.software-replaced"))
     set_up_logging(setup.log_level, setup.log_format)
     files = setup.certificate
     await Gateway(setup, await checked_certificate((Path(files[0]), Path(files[1])) if files else None)).run()

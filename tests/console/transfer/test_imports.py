@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 import trio
 
+import mys3d.importer.work  # noqa: F401 # in a thread, virtual time would run on meanwhile
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.transfer import imports

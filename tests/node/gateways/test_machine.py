@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
-from mys3d.node.gateways.machine import LoadMeter, Machine, software
+from mys3d.node.gateways.machine import LoadMeter, Machine
 
 
 @pytest.mark.parametrize(
@@ -44,10 +44,3 @@ def test_work_shows_as_load() -> None:
     sum(range(100_000))
     load = meter.take()
     assert 0 < load.used <= load.wanted
-
-
-def test_changed_software_has_another_name(tmp_path: Path) -> None:
-    (tmp_path / "a.py").write_text("1")
-    before = software(tmp_path)
-    (tmp_path / "a.py").write_text("12")
-    assert before != software(tmp_path) == software(tmp_path)
