@@ -154,6 +154,7 @@ def test_parts_that_were_loaded_go_on_with_their_own_files(node: AskedNode, tmp_
     # A scheduled backup is a process of its own, wholly of the new version.
     install(node.software.root)
     (node.software.root / "mys3d" / "new_module.py").touch()
-    assert command(node, "backup", "schedule", "set", tmp_path / "backups", "--every", "1d")[0] == 0
-    code, output = command(node, "backup", "schedule", "run", "--wait")
-    assert code == 0, output
+    (tmp_path / "backups").mkdir()
+    for words in (("set", tmp_path / "backups", "--every", "1d", "--allow-root-disk"), ("run", "--wait")):
+        code, output = command(node, "backup", "schedule", *words)
+        assert code == 0, output
