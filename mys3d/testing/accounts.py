@@ -83,13 +83,16 @@ def delete_account(admin: Client, account: Account) -> list[str]:
     """Delete what can be deleted, and return what stays and why. Raises StoreError."""
     name, left = account.bucket, []
     owner = Client(account.endpoint, account.access_key, account.secret_key, account.region)
+    owner.request("DELETE", f"/{name}", more={"x-minio-force-delete": "true"})
+    if _deletes_user(admin, name):  # most tests create nothing else, and the user stays while it owns anything
+        return []
     for bucket in _buckets_of(admin, name):
         if _delete_bucket(admin, bucket):
             owner.request("DELETE", f"/{bucket}?policy=")  # a policy can deny even root, but its owner may delete it
             if reason := _delete_bucket(admin, bucket):
                 left.append(f"the bucket {bucket} ({reason})")
     try:
-        if left or not _deletes_user(admin, name):  # few tests use IAM, so the others save its requests
+        if left or not _deletes_user(admin, name):
             delete_identities(admin, name, owner)
             if not left:
                 admin.call("user-delete", user=name)

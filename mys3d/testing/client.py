@@ -63,7 +63,8 @@ class Client:
 
     def call(self, name: str, /, **fields: object) -> Any:
         """Make a call of the admin API, and return its JSON. Raises Refused, StoreError."""
-        response = self.request("POST", f"{_API_PATH}/{name}", json.dumps(fields).encode(), "application/json")
+        body = json.dumps(fields).encode()
+        response = self.request("POST", f"{_API_PATH}/{name}", body, {"content-type": "application/json"})
         document = response.json()
         if response.status == 200 and document is not None:
             return document
@@ -75,17 +76,13 @@ class Client:
         raise Refused(f"{self.endpoint} refused {subject}: {document['error']}")
 
     def request(
-        self, method: str, target: str, body: bytes = b"", content_type: str = "text/plain", service: str = "s3"
+        self, method: str, target: str, body: bytes = b"", more: Mapping[str, str] | None = None, service: str = "s3"
     ) -> Response:
-        """Send a signed request. `target` is a path and a query, both in canonical form. Raises StoreError."""
+        """Send a signed request. `target` and the headers in `more` are in canonical form. Raises StoreError."""
         path, _, query = target.partition("?")
         now, body_hash = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time())), hashlib.sha256(body).hexdigest()
-        headers = {  # sorted by name
-            "content-type": content_type,
-            "host": urlsplit(self.endpoint).netloc,
-            "x-amz-content-sha256": body_hash,
-            "x-amz-date": now,
-        }
+        usual = {"host": urlsplit(self.endpoint).netloc, "x-amz-content-sha256": body_hash, "x-amz-date": now}
+        headers = dict(sorted({**usual, **(more or {})}.items()))
         names, scope = ";".join(headers), f"{now[:8]}/{self.region}/{service}/aws4_request"
         lines = [f"{name}:{value}" for name, value in headers.items()]
         canonical = "\n".join([method, path, query, *lines, "", names, body_hash])

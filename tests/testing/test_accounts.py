@@ -6,6 +6,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from mys3d.testing.accounts import new_account
+from mys3d.testing.client import Client
 from mys3d.testing.store import Store
 
 
@@ -39,6 +40,17 @@ def test_a_cached_client_acts_as_the_account_of_the_present_test(server, connect
         assert "Versions" not in s3.list_object_versions(Bucket="uploads")
         with pytest.raises(ClientError, match="SignatureDoesNotMatch"):
             connect(Store(second.endpoint, second.access_key, "wrong")).list_buckets()
+
+
+def test_an_account_with_only_its_own_bucket_costs_four_admin_calls(server, connect, monkeypatch) -> None:
+    calls, call = [], Client.call
+    monkeypatch.setattr(
+        Client, "call", lambda self, name, /, **fields: calls.append(name) or call(self, name, **fields)
+    )
+    with lend(server) as account:
+        connect(account).put_object(Bucket=account.bucket, Key="a", Body=b"1")
+    assert calls == ["user-create", "key-create", "bucket-create", "user-delete"]
+    assert server.is_running
 
 
 @pytest.mark.slow
