@@ -46,10 +46,11 @@ class AttachedStore:
 
     def _region_of(self, bucket: str) -> str:
         """A store names the region of a bucket to anyone, so this also proves that both ports belong together."""
-        region = send("HEAD", f"{self._endpoint}/{bucket}").headers["x-amz-bucket-region"]
-        if not region:
-            admin = self._admin.endpoint
+        response, admin = send("HEAD", f"{self._endpoint}/{bucket}"), self._admin.endpoint
+        if response.status == 404:
             raise StoreError(f"{admin} belongs to another store than {self._endpoint}: set --mys3d-admin-endpoint")
+        if not (region := response.headers["x-amz-bucket-region"]):
+            raise StoreError(f"expected the region of {bucket} from {self._endpoint}, found status {response.status}")
         return region
 
     def _delete(self, account: Account, report: Callable[[str], None]) -> None:

@@ -80,7 +80,7 @@ class Client:
     ) -> Response:
         """Send a signed request. `target` and the headers in `more` are in canonical form. Raises StoreError."""
         path, _, query = target.partition("?")
-        now, body_hash = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time())), hashlib.sha256(body).hexdigest()
+        now, body_hash = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256(body).hexdigest()
         usual = {"host": urlsplit(self.endpoint).netloc, "x-amz-content-sha256": body_hash, "x-amz-date": now}
         headers = dict(sorted({**usual, **(more or {})}.items()))
         names, scope = ";".join(headers), f"{now[:8]}/{self.region}/{service}/aws4_request"

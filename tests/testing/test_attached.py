@@ -123,9 +123,10 @@ def test_another_server_on_either_port_gets_no_signed_request(endpoint, admin, r
     assert seen == [None, None]
 
 
-def test_the_admin_port_of_another_store_is_noticed_and_keeps_nothing(admin) -> None:
+@pytest.mark.parametrize(("status", "said"), [(404, "belongs to another store"), (503, "found status 503")])
+def test_an_account_that_the_s3_port_does_not_show_is_removed(admin, status: int, said: str) -> None:
     before = contents(admin)
-    with other_server(READY, (404, "")) as (other, _), pytest.raises(StoreError, match="belongs to another store"):
+    with other_server(READY, (status, "")) as (other, _), pytest.raises(StoreError, match=said):
         attach(other, admin.endpoint).new_account(Key(), pytest.fail).__enter__()
     assert contents(admin) == before
 
