@@ -63,18 +63,12 @@ class Clocks:
             agreed + limits.clock_error_max_ms if agreed is not None and _is_near(self._clock.now(), agreed) else None
         )
 
-    def better(self, others: Collection[Node], uncounted: Collection[str] = ()) -> set[Node]:
-        """The voters with the right time, if this node's clock is wrong. Else none.
-
-        `uncounted`: the ids of those without a counted time. They believe the time that a majority has reached, and
-        would hand back at once if that is another.
-        """
+    def better(self, others: Collection[Node]) -> set[Node]:
+        """The voters with the right time, if this node's clock is wrong. Else none."""
         agreed = self._agreed(others)
         if agreed is None or _is_near(self._clock.now(), agreed):
             return set()
-        right = {node for node in others if node in self._offsets_ms and _is_near(self._time(node), agreed)}
-        reached = self._times(others)[-_majority(others)]
-        return {node for node in right if node.id not in uncounted or _is_near(self._time(node), reached)}
+        return {node for node in others if node in self._offsets_ms and _is_near(self._time(node), agreed)}
 
     def ahead(self, others: Collection[Node]) -> list[Node]:
         """The voters whose clocks are ahead of this node's counted time, which they may have counted themselves.

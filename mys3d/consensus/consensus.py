@@ -16,11 +16,10 @@ from typing import Final, TypeVar
 
 import structlog
 import trio
-from pysyncobj.node import Node
 
 from mys3d import limits
 from mys3d.consensus import compaction, membership, messages, raft, ticker
-from mys3d.consensus.anatomy import Peer
+from mys3d.consensus.anatomy import Peer, by_id
 from mys3d.consensus.applier import Applier, Machine, voters_in
 from mys3d.consensus.compaction import Compaction
 from mys3d.consensus.comparing import Comparing
@@ -451,19 +450,23 @@ class Consensus:
         raft, now = self.raft, self._clock.monotonic()
         if now - self._compared_clocks_at >= hand_over_seconds and raft.is_leader():
             self._compared_clocks_at, self._is_clock_doubted = now, raft.clocks.is_doubted(raft.voters)
-            if not self._is_clock_doubted:
-                return
-            earlier = members.ids_below(self._store.reader(), members.COUNTED_TIME)
-            if raft.hand_over(raft.clocks.better(raft.voters, earlier)):
-                log.error("this node hands over: its clock differs from those of the other voters", node=self.node)
-            else:  # a leader of an earlier release would believe the earlier of two wrong clocks
-                self._hand_over_to_clock_ahead(now, [each for each in raft.voters if each.id not in earlier])
+            if self._is_clock_doubted:
+                self._hand_over_for_clock(now)
 
-    def _hand_over_to_clock_ahead(self, now: float, voters: Sequence[Node]) -> None:
-        """No clock matches the time that this leader has counted, but a voter that has run for longer may believe its
-        own. Hand-overs to one voter are rate-limited, because it hands back if it does not."""
-        for voter in self.raft.clocks.ahead(voters):
-            if now >= self._next_hand_over_at.get(voter.id, now) and self.raft.hand_over({voter}):
+    def _hand_over_for_clock(self, now: float) -> None:
+        """Hand over to a voter with the right time. Else to one that is ahead of the counted time, because it may have
+        run for longer and believe its own clock. An earlier release believes the earlier of two clocks instead.
+
+        Hand-overs to a voter that may hand back at once are rate-limited.
+        """
+        raft, earlier = self.raft, members.ids_below(self._store.reader(), members.COUNTED_TIME)
+        better = raft.clocks.better(raft.voters)
+        if raft.hand_over({each for each in better if each.id not in earlier}):
+            log.error("this node hands over: its clock differs from those of the other voters", node=self.node)
+            return
+        ahead = raft.clocks.ahead([each for each in raft.voters if each.id not in earlier])
+        for voter in (*sorted(better, key=by_id), *ahead):
+            if now >= self._next_hand_over_at.get(voter.id, now) and raft.hand_over({voter}):
                 self._next_hand_over_at[voter.id] = now + limits.clock_hand_over_seconds
                 log.warning("clock.handed_over", successor=voter.id)
                 return

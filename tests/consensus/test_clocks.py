@@ -72,8 +72,8 @@ async def test_it_does_not_hand_over_to_an_earlier_release(cluster, builders, au
     assert follower.status().term == term
 
 
-@pytest.mark.parametrize(("error_ms", "hand_overs_count"), [(-YEAR_MS, 0), (YEAR_MS, 1)])
-async def test_an_earlier_release_with_the_right_time_leads_only_if_it_will_believe_it(
+@pytest.mark.parametrize(("error_ms", "hand_overs_count"), [(-YEAR_MS, 2), (YEAR_MS, 1)])
+async def test_an_earlier_release_with_the_right_time_is_tried_once_and_may_hand_back(
     cluster, builders, autojump_clock, monkeypatch, error_ms, hand_overs_count
 ):
     follower = await two_that_disagree(cluster, builders, is_follower_right=True)
