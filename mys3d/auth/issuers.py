@@ -22,6 +22,7 @@ from mys3d import limits
 from mys3d.errors import S3Error, Unavailable
 from mys3d.messages import Message
 from mys3d.ports import Clock
+from mys3d.runtime.software import import_library
 
 # Signatures by public keys. With HS256 the public key would be the secret.
 _ALGORITHMS: Final = (
@@ -265,8 +266,9 @@ def _unreadable(issuer: str) -> S3Error:
 
 
 def _payload(token: str, header: _Header, key: dict[str, object]) -> bytes | None:
-    """None: this key has not signed the token."""
-    import jwt  # few nodes ever see a token
+    """None: this key has not signed the token. Raises Unavailable."""
+    import_library("jwt")  # few nodes ever see a token
+    import jwt
 
     try:
         verified = jwt.PyJWS().decode_complete(

@@ -9,7 +9,7 @@ stop calling our safety fixes. The node refuses to start instead.
 import hashlib
 from collections import deque
 from collections.abc import Callable, Iterable
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
 from random import Random
 from typing import Any, Final
@@ -46,6 +46,7 @@ class UnprovedEngine(Exception):
     """The installed PySyncObj is not the audited one. Install the pinned release; nothing was changed on disk."""
 
 
+@cache  # a node that restarts within its process keeps its PySyncObj, whichever is installed by then
 def prove(source: Path | None = None, version: str | None = None) -> None:
     """Return when PySyncObj is exactly the proved release. Raises UnprovedEngine."""
     version = str(pysyncobj.version.VERSION) if version is None else version

@@ -10,7 +10,6 @@ import hashlib
 import zlib
 from collections.abc import Callable, Sequence
 from functools import cache, partial
-from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
@@ -20,6 +19,7 @@ from blake3 import blake3
 from mys3d import limits
 from mys3d.model.digest import Digest
 from mys3d.ports import Buffer
+from mys3d.runtime.software import import_library
 
 if TYPE_CHECKING:
     from awscrt.checksums import XXHash
@@ -70,7 +70,7 @@ class _XxHash:
 @cache
 def crt() -> ModuleType:
     """The checksums of awscrt. Its first import takes 50 ms, which commands and temporary nodes seldom need."""
-    return import_module("awscrt.checksums")
+    return import_library("awscrt.checksums")
 
 
 MD5: Final = "md5"

@@ -72,7 +72,7 @@ def fastest() -> Multiply:
             if agrees(multiply):
                 return multiply
             reasons.append(f"{name} gives wrong results")
-        except (OSError, AttributeError) as error:  # the second: it lacks a function
+        except (ImportError, OSError, AttributeError) as error:  # the last: it lacks a function
             reasons.append(str(error))
     log.warning("erasure coding is slow here, because ISA-L cannot be used", why="; ".join(reasons))
     return reference.multiply

@@ -16,7 +16,9 @@ from mys3d.errors import Unavailable
 from mys3d.messages import Message, verbatim
 from mys3d.ports import HttpAnswer
 from mys3d.remote.errors import Refused, printable
+from mys3d.runtime.software import import_library
 
+_MODULES: Final = ("awsrequest", "loaders", "model", "parsers", "retries.standard", "serialize", "utils")
 _ROOT: Final = re.compile(rb"\s*(?:<\?xml[^>]*>\s*)?<([\w:!]+)")
 _REGION: Final = re.compile(r"[\w.-]{1,64}", re.ASCII)
 _PARSE_ERRORS: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
@@ -39,6 +41,9 @@ class Protocol:
     """botocore's model of S3. Creating it reads a file and takes about 50 ms."""
 
     def __init__(self) -> None:
+        """Raises Unavailable."""
+        for name in _MODULES:
+            import_library(f"botocore.{name}")
         from botocore.loaders import Loader
         from botocore.model import ServiceModel
         from botocore.parsers import ResponseParserError, RestXMLParser

@@ -9,10 +9,11 @@ import os
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
+from types import ModuleType
 from typing import Final
 
 import structlog
@@ -26,7 +27,8 @@ from mys3d.runtime.threads import in_turn
 
 log = structlog.get_logger("mys3d.node")
 
-_LIBRARIES: Final = ("awscrt.checksums", "jwt")  # for CRC-64 and its kin, and for the tokens of identity providers
+# For some checksums, the tokens of identity providers, and metrics.
+_LIBRARIES: Final = ("awscrt.checksums", "jwt", "prometheus_client.core")
 
 
 class Installation:
@@ -44,10 +46,8 @@ class Installation:
         """Import a part in a thread, unless it is loaded. Raises Unavailable."""
         if module in self._loaded:
             return
-        try:
+        with _missing_as_unavailable():
             await in_turn(partial(self.load_blocking, module), self._waiting)
-        except (ImportError, OSError) as error:
-            raise Unavailable(Message("start.part-not-loaded", why=str(error))) from error
 
     def load_blocking(self, module: str) -> None:
         """As `load`, for a thread. Raises Unavailable, OSError, and what the import raises."""
@@ -74,14 +74,28 @@ def installation() -> Installation:
     return Installation(Path(__file__).parents[1])
 
 
+def import_library(name: str) -> ModuleType:
+    """Import a library that the start has left out. Raises Unavailable, because an upgrade may have removed it."""
+    with _missing_as_unavailable():
+        return import_module(name)
+
+
 async def import_libraries() -> None:
-    """Import, soon after the start, the libraries that only some S3 requests need. An upgrade may remove them."""
+    """Import, soon after the start, the libraries that only some requests need. An upgrade may remove them."""
     await trio.sleep(limits.import_libraries_after_seconds)
     for name in _LIBRARIES:
         try:
-            await trio.to_thread.run_sync(import_module, name)
-        except (ImportError, OSError) as error:  # the first request that needs it tries again
+            await trio.to_thread.run_sync(import_library, name)
+        except Unavailable as error:  # the first request that needs it tries again
             log.warning("library.not_imported", library=name, why=str(error))
+
+
+@contextmanager
+def _missing_as_unavailable() -> Iterator[None]:
+    try:
+        yield
+    except (ImportError, OSError) as error:
+        raise Unavailable(Message("start.part-not-loaded", why=str(error))) from error
 
 
 def _fingerprint(package: str) -> str:

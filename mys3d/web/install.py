@@ -5,6 +5,7 @@ Source: hypercorn 0.18.0, `hypercorn/trio/run.py`: `worker_serve` names the modu
 """
 
 import importlib.metadata
+from functools import cache
 from typing import Final
 
 import hypercorn.trio.run
@@ -16,7 +17,7 @@ HYPERCORN: Final = "0.18.0"
 
 def install() -> None:
     """Rebind `hypercorn.trio.run.TCPServer`. Safe to repeat."""
-    version = importlib.metadata.version("hypercorn")
+    version = _imported_version()
     assert version == HYPERCORN, f"hypercorn {HYPERCORN} was expected, found {version}"
     run = hypercorn.trio.run
     vars(run)["TCPServer"] = Connection
@@ -24,3 +25,9 @@ def install() -> None:
         "hypercorn's worker_serve does not use our connection handler"
     )
     assert "TCPServer" in run.worker_serve.__code__.co_names, "worker_serve does not name TCPServer"
+
+
+@cache
+def _imported_version() -> str:
+    """A node that restarts within its process keeps its Hypercorn, whichever is installed by then."""
+    return importlib.metadata.version("hypercorn")

@@ -15,8 +15,10 @@ import msgspec
 import trio
 from quart import Blueprint, Response, request
 
+from mys3d.errors import Unavailable
 from mys3d.ports import NodeStatus
 from mys3d.runtime.meters import METERS, Counter, Gauge, Histogram, Labels, Meter
+from mys3d.runtime.software import import_library
 
 if TYPE_CHECKING:
     from prometheus_client import Metric
@@ -101,10 +103,17 @@ def metrics_routes(scrape: Scrape) -> Blueprint:
             await measure()
         _read(scrape.status())
         counted = [(meter, _copied(meter)) for meter in METERS.values()]
-        text, content_type = await trio.to_thread.run_sync(_write, counted)
+        try:
+            text, content_type = await trio.to_thread.run_sync(_write, counted)
+        except Unavailable as error:
+            return refusal(HTTPStatus.SERVICE_UNAVAILABLE, str(error))
         return Response(text, HTTPStatus.OK.value, {"cache-control": "no-store"}, content_type=content_type)
 
     return routes
+
+
+def refusal(status: HTTPStatus, why: str) -> Response:
+    return Response(f"{why}\n", status.value, {"cache-control": "no-store"}, content_type="text/plain; charset=utf-8")
 
 
 def _is_admitted(token: str | None, authorization: str) -> bool:
@@ -176,7 +185,8 @@ def _copied(meter: Meter) -> _Series:
 
 
 def _write(counted: list[tuple[Meter, _Series]]) -> tuple[bytes, str]:
-    """Return the text of all metrics, and its content type."""
+    """Return the text of all metrics, and its content type. Raises Unavailable."""
+    import_library("prometheus_client.core")
     from prometheus_client import CollectorRegistry, ProcessCollector
 
     registry = CollectorRegistry()

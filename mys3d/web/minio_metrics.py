@@ -7,7 +7,6 @@ prometheus generate`, or everyone if the operator said so for this port. The tex
 import hmac
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
-from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -18,7 +17,8 @@ from quart import Blueprint, Response, request
 
 from mys3d.errors import S3Error, Unavailable
 from mys3d.minio.metrics import PAGES, TEXTS, Page, Value
-from mys3d.web.metrics import text_of
+from mys3d.runtime.software import import_library
+from mys3d.web.metrics import refusal, text_of
 
 if TYPE_CHECKING:
     from prometheus_client import Metric
@@ -59,12 +59,11 @@ def minio_metrics_routes(scrape: MinioScrape) -> Blueprint:
         try:
             if not scrape.is_open:
                 await _admit(scrape, request.headers.get("Authorization", ""))
-            page = await scrape.make(request.path)
+            text, content_type = await trio.to_thread.run_sync(write, await scrape.make(request.path))
         except S3Error as error:
-            return _refusal(HTTPStatus.FORBIDDEN, error.message or error.code)
+            return refusal(HTTPStatus.FORBIDDEN, error.message or error.code)
         except Unavailable as error:
-            return _refusal(HTTPStatus.SERVICE_UNAVAILABLE, str(error))
-        text, content_type = await trio.to_thread.run_sync(partial(write, page))
+            return refusal(HTTPStatus.SERVICE_UNAVAILABLE, str(error))
         return Response(text, HTTPStatus.OK.value, {"cache-control": "no-store"}, content_type=content_type)
 
     for path in PAGES:
@@ -82,12 +81,9 @@ async def _admit(scrape: MinioScrape, authorization: str) -> None:
         await scrape.verify(token)
 
 
-def _refusal(status: HTTPStatus, why: str) -> Response:
-    return Response(f"{why}\n", status.value, {"cache-control": "no-store"}, content_type="text/plain; charset=utf-8")
-
-
 def write(page: Page) -> tuple[bytes, str]:
-    """Return the text of a page, and its content type."""
+    """Return the text of a page, and its content type. Raises Unavailable."""
+    import_library("prometheus_client.core")
     return text_of(_families([*page.values, *(_of_this_process(page.server) if page.server else ())]))
 
 

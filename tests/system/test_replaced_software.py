@@ -5,6 +5,8 @@ Each new file is broken, so whatever the node reads of the new version shows as 
 
 import http.client
 import shutil
+import site
+import sys
 import urllib.request
 from collections.abc import Iterator
 from contextlib import closing
@@ -37,6 +39,18 @@ def install(root: Path) -> None:
     shutil.copytree(ROOT / "docs", root / "mys3d" / "manual")
 
 
+def link_libraries(root: Path) -> None:
+    """The node runs with `-S`, so these links are all that it has."""
+    for path in Path(site.getsitepackages()[0]).iterdir():
+        if path.name != "mys3d":
+            (root / path.name).symlink_to(path)
+
+
+def unlink_libraries(root: Path) -> None:
+    for path in filter(Path.is_symlink, list(root.iterdir())):
+        path.unlink()
+
+
 def break_files(root: Path) -> None:
     for folder in list((root / "mys3d").rglob("__pycache__")):
         shutil.rmtree(folder)
@@ -48,10 +62,12 @@ def break_files(root: Path) -> None:
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[AskedNode]:
-    install(tmp_path / "installed")
+    software = Software(tmp_path / "installed", program=(sys.executable, "-S", "-m", "mys3d"))
+    install(software.root)
+    link_libraries(software.root)
     keys = {"MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MYS3D_METRICS_OPEN": "true"}
     keys |= {"MINIO_PROMETHEUS_AUTH_TYPE": "public", "MYS3D_BUCKETS": "photos,minio"}
-    with AskedNode("n1", tmp_path / "n1", software=Software(tmp_path / "installed"), settings=keys) as started:
+    with AskedNode("n1", tmp_path / "n1", software=software, settings=keys) as started:
         started.start()
         started.wait_until_ready()
         yield started
@@ -59,17 +75,17 @@ def node(tmp_path: Path) -> Iterator[AskedNode]:
         assert "the new version" not in started.log.read_text()
 
 
-def get(port: int, path: str, headers: Any = None) -> tuple[int, str]:
+def get(port: int, path: str, headers: Any = None, method: str = "GET") -> tuple[int, str]:
     with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-        connection.request("GET", path, headers=dict(headers or {}))
+        connection.request(method, path, headers=dict(headers or {}))
         response = connection.getresponse()
         return response.status, response.read().decode()
 
 
-def minio_users(node: AskedNode) -> tuple[int, str]:
-    request = AWSRequest("GET", f"{node.s3}/minio/admin/v3/list-canned-policies")
+def minio_call(node: AskedNode, name: str = "list-canned-policies", method: str = "GET") -> tuple[int, str]:
+    request = AWSRequest(method, f"{node.s3}/minio/admin/v3/{name}")
     S3SigV4Auth(Credentials(KEY, SECRET), "s3", "").add_auth(request)
-    return get(node.port, "/minio/admin/v3/list-canned-policies", request.headers)
+    return get(node.port, f"/minio/admin/v3/{name}", request.headers, method)
 
 
 def command(node: AskedNode, *words: object, given: str = "", **settings: str) -> tuple[int, str]:
@@ -108,7 +124,7 @@ def test_s3_and_jobs_go_on_and_parts_that_were_not_loaded_ask_for_a_restart(node
     check_s3(node)
     check_operation(node)
 
-    for status, text in (get(node.port + 1, "/"), get(node.port + 1, "/static/console.css"), minio_users(node)):
+    for status, text in (get(node.port + 1, "/"), get(node.port + 1, "/static/console.css"), minio_call(node)):
         assert (status, RESTART in text) == (503, True), text
     with pytest.raises(ClientError, match=f"ServiceUnavailable.*{RESTART}"):
         node.client(KEY, SECRET, service="sts").get_caller_identity()
@@ -129,16 +145,16 @@ def test_s3_and_jobs_go_on_and_parts_that_were_not_loaded_ask_for_a_restart(node
         node.stop()
         node.start()
         node.wait_until_ready()
-        assert minio_users(node)[0] == 200
+        assert minio_call(node)[0] == 200
         assert command(node, "import", other.s3, "--bucket", "copies", "--no-users", "--yes", **keys)[0] == 0
 
 
 def test_parts_that_were_loaded_go_on_with_their_own_files(node: AskedNode, tmp_path: Path) -> None:
-    assert get(node.port + 1, "/static/console.css")[0] == minio_users(node)[0] == 200
+    assert get(node.port + 1, "/static/console.css")[0] == minio_call(node)[0] == 200
     node.client(KEY, SECRET, service="sts").get_caller_identity()
     break_files(node.software.root)
 
-    assert minio_users(node)[0] == 200
+    assert minio_call(node)[0] == 200
     node.client(KEY, SECRET, service="iam").create_user(UserName="ann")
     address = f"http://127.0.0.1:{node.port + 1}"
     browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
@@ -158,3 +174,29 @@ def test_parts_that_were_loaded_go_on_with_their_own_files(node: AskedNode, tmp_
     for words in (("set", tmp_path / "backups", "--every", "1d", "--allow-root-disk"), ("run", "--wait")):
         code, output = command(node, "backup", "schedule", *words)
         assert code == 0, output
+
+
+def test_a_node_outlives_the_removal_of_its_libraries(node: AskedNode, tmp_path: Path) -> None:
+    """As while an environment is created anew. Whether a library was imported by then depends on the time."""
+    s3 = node.client(KEY, SECRET)
+    with AskedNode("other", tmp_path / "other", settings=node.settings) as other:
+        other.start()
+        other.wait_until_ready()
+        words = "replicate", "add", "photos", f"{other.s3}/copies", "--access-key", KEY, "--secret-file", "-"
+        assert command(node, *words, given=SECRET)[0] == 0
+        node.stop()
+        node.start()
+        node.wait_until_ready()
+        assert minio_call(node)[0] == 200
+        unlink_libraries(node.software.root)
+
+        s3.put_object(Bucket="photos", Key="a", Body=b"x")
+        node.wait_until_logged("No module named 'botocore")
+        for status, text in (get(node.port + 1, "/metrics"), get(node.port, "/minio/v2/metrics/cluster")):
+            assert status == 200 or (status, "cannot be loaded" in text) == (503, True), text
+        assert minio_call(node, "service?action=restart", "POST")[0] == 200
+        eventually(lambda: node.output().count("serves S3 at") == 2, 120, "it has restarted", explain=node.log_tail)
+
+        link_libraries(node.software.root)
+        copies = other.client(KEY, SECRET)
+        eventually(lambda: copies.list_objects_v2(Bucket="copies", Prefix="a")["KeyCount"], 120, "it is replicated")

@@ -1,7 +1,5 @@
 """Our handler stands in Hypercorn, and in no other release of it."""
 
-import importlib.metadata
-
 import hypercorn.trio.run
 import pytest
 
@@ -16,6 +14,6 @@ def test_hypercorn_makes_our_connections() -> None:
 
 
 def test_another_hypercorn_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(importlib.metadata, "version", lambda name: "0.19.0")
+    monkeypatch.setattr("mys3d.web.install._imported_version", lambda: "0.19.0")
     with pytest.raises(AssertionError, match=r"0\.19\.0"):
         install()
