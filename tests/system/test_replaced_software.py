@@ -195,7 +195,7 @@ def test_a_node_outlives_the_removal_of_its_libraries(node: AskedNode, tmp_path:
         for status, text in (get(node.port + 1, "/metrics"), get(node.port, "/minio/v2/metrics/cluster")):
             assert status == 200 or (status, "cannot be loaded" in text) == (503, True), text
         assert minio_call(node, "service?action=restart", "POST")[0] == 200
-        eventually(lambda: node.output().count("serves S3 at") == 2, 120, "it has restarted", explain=node.log_tail)
+        eventually(lambda: node.output().count("event='ready'") == 2, 120, "it has restarted", explain=node.log_tail)
 
         link_libraries(node.software.root)
         copies = other.client(KEY, SECRET)
