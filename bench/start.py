@@ -4,8 +4,9 @@ python -m bench.start --before ../old --parts start
 
 start:   one node on one disk, on an empty directory and then again on that directory. The stores take turns, forth and
          back. The first round compiles the bytecode and fills the page cache, and does not count.
-idle:    one node, 30 s after its start and during the minute that follows. It holds one object.
-cluster: each node of an idle cluster of three, in the same way.
+idle:    one node that holds one object: 30 s after its start, during the next 30 s, in which mys3d makes its first
+         rounds of garbage collection and of comparing the metadata, and during the minute after that.
+cluster: each node of an idle cluster of three, during its second minute.
 health:  one health check of the image, beside `mys3d health ready`.
 
 CPU is that of all threads and children. Only one store runs at a time, because PSS divides shared pages among the
@@ -157,16 +158,16 @@ def idle_percents(pids: Sequence[int], seconds: float) -> list[float]:
 
 
 def idle_rows(stores: Sequence[Store], seconds: float) -> Iterator[str]:
-    yield f"| one node | after {SETTLE_SECONDS:g} s: CPU, s | PSS, MiB | then idle, % of a core | PSS, MiB |"
-    yield "|---|--:|--:|--:|--:|"
+    yield "| one node | after 30 s: CPU, s | PSS, MiB | next 30 s, % of a core | idle, % | PSS, MiB |"
+    yield "|---|--:|--:|--:|--:|--:|"
     for store in stores:
         with ExitStack() as stack:
             node = Node(store, stack)
             node.start()
             time.sleep(max(0.0, SETTLE_SECONDS - age_seconds(node.pid)))
             settled = f"{process_seconds(node.pid):.2f} | {pss_mib(node.pid):.0f}"
-            (percent,) = idle_percents([node.pid], seconds)
-            yield f"| {store.name} | {settled} | {percent:.2f} | {pss_mib(node.pid):.0f} |"
+            early, idle = (idle_percents([node.pid], each)[0] for each in (SETTLE_SECONDS, seconds))
+            yield f"| {store.name} | {settled} | {early:.2f} | {idle:.2f} | {pss_mib(node.pid):.0f} |"
 
 
 def cluster_rows(stores: Sequence[Store], seconds: float) -> Iterator[str]:
@@ -175,7 +176,7 @@ def cluster_rows(stores: Sequence[Store], seconds: float) -> Iterator[str]:
     for store in stores:
         with store.cluster() as target:
             put_and_get(target)
-            time.sleep(SETTLE_SECONDS)
+            time.sleep(2 * SETTLE_SECONDS)
             percents = sorted(idle_percents([*target.pids.values()], seconds))
             yield f"| {store.name} | {', '.join(f'{percent:.2f}' for percent in percents)} |"
 
