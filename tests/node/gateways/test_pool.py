@@ -125,8 +125,6 @@ async def test_a_pool_without_gateways_measures_the_load_only_after_a_request(nu
     measured_at = []
     meter = SimpleNamespace(take=lambda: measured_at.append(trio.current_time()) or Load())
     monkeypatch.setattr(pool.machine, "LoadMeter", lambda: meter)
-    autojump_clock.autojump_threshold = 0.02  # it begins with a call in a thread
-    monkeypatch.setattr(pool, "_software", str)
     config = SimpleNamespace(domains=(), websites=(), proxies=(), gateways=None)
     registry = SimpleNamespace(on_replaced=lambda listener: None)
     parts = SimpleNamespace(ports=SimpleNamespace(registry=registry), services=SimpleNamespace(budget=None))
