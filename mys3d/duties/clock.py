@@ -20,7 +20,6 @@ from mys3d.objects.proposals import commit_time
 from mys3d.ports import Ports
 from mys3d.registry import entries, members, queries
 from mys3d.registry.commands import ChangeKey, ConfirmTime
-from mys3d.runtime.ticks import until_tick
 
 log = structlog.get_logger("mys3d.duties")
 
@@ -45,18 +44,15 @@ class Timekeeping:
 
     def __init__(self, ports: Ports) -> None:
         self._ports: Final = ports
-        self._has_looked = False
+        self._rest_seconds = 0.0
         self._logged_offset_ms = 0
         self._keys_checked_for = 0  # the latest date for which the access keys were looked at
-        self.duty: Final = Duty(ports, "clock", self.look, self._rest_seconds, slows_down=True)
-
-    def _rest_seconds(self) -> float:
-        return until_tick(limits.clock_look_seconds) if self._has_looked else 0.0
+        self.duty: Final = Duty(ports, "clock", self.look, lambda: self._rest_seconds, slows_down=True, is_aligned=True)
 
     async def look(self) -> None:
         """Raises Rejected, Unavailable, OutcomeUnknown."""
         registry = self._ports.registry
-        self._has_looked = True
+        self._rest_seconds = limits.clock_look_seconds
         if not _is_counted(self._ports):
             return
         if registry.time().offset_ms or entries.clock(registry.view()).offset_ms:

@@ -18,6 +18,7 @@ from mys3d.ports import Ports, Registry
 from mys3d.registry import queries
 from mys3d.registry.commands import Command
 from mys3d.runtime.meters import Work
+from mys3d.runtime.ticks import until_tick
 
 NEVER: Final = math.inf  # the interval of a duty that only an event wakes
 
@@ -48,6 +49,7 @@ class Duty:
         pace_seconds: float = 0.0,
         timing: Timing = Timing.ANYTIME,
         slows_down: bool = False,  # on a quiet node
+        is_aligned: bool = False,  # rests end at multiples of their length, so that duties share their wake-ups
     ) -> None:
         """Wait `rest_seconds` between two steps, or less when one of `changes` is applied or `wake` is called, but at
         least `pace_seconds`. A step that failed is tried again within `limits.duty_again_seconds`. `timing` says when a
@@ -61,6 +63,7 @@ class Duty:
         self._pace_seconds: Final = pace_seconds
         self._timing: Final = timing
         self._quiet_seconds: Final = limits.quiet_duty_seconds if slows_down else 0.0
+        self._is_aligned: Final = is_aligned
         self._woken = trio.Event()
         self._failing_since = NEVER  # on the clock of trio
         self._is_known_to_fail = False  # it was logged
@@ -115,6 +118,8 @@ class Duty:
             pace, rest = max(pace, limits.duty_pace_seconds), min(rest, limits.duty_again_seconds)
         elif 1 <= rest < NEVER and self._ports.is_quiet():
             rest = round(began + max(rest, self._quiet_seconds)) - began  # at whole seconds, they share wake-ups
+        elif self._is_aligned and 0 < rest < NEVER:
+            rest = until_tick(rest)
         with trio.move_on_after(max(0.0, rest)):
             await self._woken.wait()
         early = began + pace - trio.current_time()

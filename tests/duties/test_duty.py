@@ -1,8 +1,10 @@
 """The one loop that does all background work."""
 
 from collections.abc import Awaitable, Callable
+from types import SimpleNamespace
 from typing import Any
 
+import pytest
 import trio
 from structlog.testing import capture_logs
 from trio.testing import MockClock
@@ -113,3 +115,17 @@ async def test_a_duty_goes_on_if_the_registry_cannot_be_read_for_its_interval(
     await nursery.start(run_duties, [Duty(grid[0].ports, "test", look, rest_seconds)])
     await trio.sleep(2.5 * limits.duty_again_seconds)
     assert len(look.times) == 2
+
+
+@pytest.mark.parametrize(("is_quiet", "times"), [(False, list(range(1, 21))), (True, [10, 20])])
+async def test_an_aligned_duty_runs_at_multiples_of_its_rest_and_still_slows_down(autojump_clock, is_quiet, times):
+    seen = []
+
+    async def look():
+        seen.append(round(trio.current_time(), 3))
+        await trio.sleep(0.01)
+
+    ports = SimpleNamespace(duties={}, is_quiet=lambda: is_quiet, clock=SimpleNamespace(now=lambda: 1))
+    with trio.move_on_after(20.5):
+        await Duty(ports, "aligned", look, 1.0, slows_down=True, is_aligned=True).run()
+    assert seen == times

@@ -21,12 +21,13 @@ from mys3d.registry import entries, queries
 from mys3d.registry.bodies import bodies_dated_after
 from mys3d.registry.commands import AbandonBody, AbortUpload, Command, Reap
 from mys3d.registry.transaction import Reader
-from mys3d.runtime.ticks import until_tick
 
 
 def reaping(ports: Ports) -> Duty:
-    look, rest_seconds = partial(reap, ports), partial(until_tick, limits.reap_tick_seconds)
-    return Duty(ports, "reaping", look, rest_seconds, leader_only=True, timing=Timing.FREES_SPACE)
+    look = partial(reap, ports)
+    return Duty(
+        ports, "reaping", look, limits.reap_tick_seconds, leader_only=True, timing=Timing.FREES_SPACE, is_aligned=True
+    )
 
 
 async def reap(ports: Ports) -> None:

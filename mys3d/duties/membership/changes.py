@@ -47,7 +47,6 @@ from mys3d.registry.commands import (
     UpdateMember,
 )
 from mys3d.registry.members import REPLACED_CHANGES
-from mys3d.runtime.ticks import until_tick
 
 log = structlog.get_logger("mys3d.engine")
 
@@ -189,7 +188,14 @@ class Membership:
         self.was_asked_to_leave = False  # according to the last row that this node had
         tick = limits.membership_tick_seconds
         growth = Duty(
-            ports, "membership", self._grow, self._rest_seconds, changes=_CHANGES, pace_seconds=tick, slows_down=True
+            ports,
+            "membership",
+            self._grow,
+            self._rest_seconds,
+            changes=_CHANGES,
+            pace_seconds=tick,
+            slows_down=True,
+            is_aligned=True,
         )
         self._homes: Final = Duty(ports, "homes", self._report, NEVER)
         self._absences: Final = Absences(ports)
@@ -199,7 +205,7 @@ class Membership:
         """A tick while members join or leave. A single node has no peers to watch, and a join wakes it."""
         if not self._is_settled:
             return limits.membership_tick_seconds
-        return limits.idle_duty_seconds if self._is_only_member else until_tick(limits.membership_rest_seconds)
+        return limits.idle_duty_seconds if self._is_only_member else limits.membership_rest_seconds
 
     async def _grow(self) -> None:
         """Take the next step that the applied state requires. Both duties share one timer, because a wake-up costs more

@@ -43,7 +43,6 @@ from mys3d.registry.keys import encryption_key as row_key
 from mys3d.registry.levels import obstacle
 from mys3d.registry.members import ROTATION, below
 from mys3d.registry.transaction import Reader
-from mys3d.runtime.ticks import until_tick
 
 log = structlog.get_logger("mys3d.engine")
 
@@ -243,9 +242,7 @@ def rotation(ports: Ports, keys: Keychain, certificate: bytes, new_authority: Ca
         elif keyring.is_due if keyring is not None else _is_known(queries.members(view)):
             await rotate(ports, keys, new_authority)
 
-    return Duty(
-        ports, "rotation", look, partial(until_tick, limits.keys_look_seconds), changes=_CHANGES, slows_down=True
-    )
+    return Duty(ports, "rotation", look, limits.keys_look_seconds, changes=_CHANGES, slows_down=True, is_aligned=True)
 
 
 def _is_known(members: Sequence[Member]) -> bool:
