@@ -124,7 +124,8 @@ class Lane:
         """Close the connection if the peer was silent for too long. Else send a ping, unless `rotation` is None."""
         if self._session is None:
             return
-        if now - self._heard_at > limits.peer_silence_seconds:
+        # After a stall of this node, no ping may have been sent that the peer could have answered.
+        if now - self._heard_at > limits.peer_silence_seconds and self._ping_sent_at > self._heard_at:
             self.hang_up()
             return
         if rotation is None:

@@ -199,3 +199,13 @@ async def test_the_connection_to_a_silent_peer_is_closed(pair, cluster, room, mo
     lane.ping(now + limits.peer_silence_seconds + 60)
     await room.until(lambda: cluster.listeners[room.A].losses == [room.B])
     await room.until(lambda: one.reachable(room.B))
+
+
+async def test_a_node_that_has_stalled_sends_a_ping_before_it_takes_a_peer_for_silent(pair, cluster, room):
+    lane = pair[0]._links[room.B].control
+    await room.until(lambda: lane._heard_at >= lane._ping_sent_at)
+    session = lane._session
+    lane.ping(trio.current_time() + limits.peer_silence_seconds + 1)
+    heard_at = lane._heard_at
+    await room.until(lambda: lane._heard_at > heard_at)
+    assert lane._session is session
