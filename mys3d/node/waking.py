@@ -73,7 +73,7 @@ class Waking:
                     longest_seconds = 0.0
 
     async def _wait_for_call(self) -> bool:
-        """Return True once a disk that can sleep is in use, and False when the last probes have had their time."""
+        """Return True once a disk that can sleep is in use, and False at the time of the next disk probe."""
         token, called = trio.lowlevel.current_trio_token(), self._called
 
         def wake() -> None:

@@ -63,9 +63,12 @@ class Installation:
 
     def check(self) -> None:
         """Raises Unavailable if the files have changed, and from then on. Raises OSError."""
-        self._is_replaced = self._is_replaced or _fingerprint(self._package) != self.fingerprint
+        refusal = Message("start.software-replaced")
+        if not self._is_replaced and _fingerprint(self._package) != self.fingerprint:
+            self._is_replaced = True
+            log.warning("software.replaced", why=str(refusal))
         if self._is_replaced:
-            raise Unavailable(Message("start.software-replaced"))
+            raise Unavailable(refusal)
 
 
 @cache

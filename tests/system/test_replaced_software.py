@@ -128,6 +128,7 @@ def test_s3_and_jobs_go_on_and_parts_that_were_not_loaded_ask_for_a_restart(node
         assert (status, RESTART in text) == (503, True), text
     with pytest.raises(ClientError, match=f"ServiceUnavailable.*{RESTART}"):
         node.client(KEY, SECRET, service="sts").get_caller_identity()
+    assert node.output().count("software.replaced") == 1
 
     with AskedNode("other", tmp_path / "other", settings=node.settings) as other:
         other.start()
