@@ -52,6 +52,14 @@ def test_a_destination_without_credentials_is_skipped(
     assert (done.returncode, done.stdout, (tmp_path / "summary").read_text()) == (0, f"::notice::{line}", line)
 
 
+def test_the_plugin_is_uploaded_first(tmp_path: Path) -> None:
+    """twine uploads wheels in the given order, and stops at the first refusal. A script stands in for it."""
+    (tmp_path / "twine").write_text('#!/bin/sh\necho "$@"; exit 1')
+    (tmp_path / "twine").chmod(0o755)
+    done = publish("python", tmp_path, PYPI_TOKEN="token", PATH=f"{tmp_path}:{os.environ['PATH']}")
+    assert (done.returncode, re.findall(r"/(\w+)-[\d.]+-py3-none-any", done.stdout)) == (1, ["pytest_mys3d", "mys3d"])
+
+
 def test_the_chart_never_overwrites_the_image(tmp_path: Path) -> None:
     done = publish("chart", tmp_path, CHART_REPOSITORY="127.0.0.1/us", IMAGE_REPOSITORY="127.0.0.1/us/mys3d", **ACCOUNT)
     assert (done.returncode, "would overwrite the image" in done.stderr) == (1, True)
