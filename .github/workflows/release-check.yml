@@ -78,6 +78,10 @@ jobs:
           pattern: job-*
           path: build/jobs
       - run: python3 -m tests.campaigns.merging build/jobs/*/*/
+      # A repeated job that broke off has no result, so the record would show that of its earlier attempt.
+      - name: Fail unless the last attempt of every job has succeeded
+        if: needs.check.result != 'success'
+        run: exit 1
       - uses: actions/upload-artifact@v7
         if: always()
         with:

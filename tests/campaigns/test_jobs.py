@@ -51,7 +51,7 @@ def test_a_workflow_runs_the_planned_jobs_with_their_limits(
 
 
 def test_the_jobs_of_ci_have_each_target_once_or_each_of_its_shares() -> None:
-    """tests/harness/test_splitting.py shows that the shares have each test once."""
+    """tests/harness/test_splitting.py shows that the groups have each test once."""
     words = [job["words"] for job in jobs.plan_ci(SECONDS)]
     assert words == [" ".join(GATES[:-1]), *(f"{GATES[-1]} SPLIT={number}/3" for number in (1, 2, 3))]
     assert "--split=3/3" in dry_run(*words[-1].split()).split()
@@ -89,6 +89,9 @@ def test_nothing_is_published_and_no_commit_passes_without_all_jobs() -> None:
     assert "if" not in release["publish"]
     assert verdict["needs"] == "check"
     assert any("tests.campaigns.merging" in step.get("run", "") for step in verdict["steps"])
+    assert ("needs.check.result != 'success'", "exit 1") in [
+        (step.get("if"), step.get("run")) for step in verdict["steps"]
+    ]
     for workflow in ("ci", "release-check"):
         for job in jobs_of(workflow).values():
             assert not any("continue-on-error" in each for each in (job, *job["steps"]))

@@ -5,7 +5,6 @@ import json
 import re
 import signal
 import sys
-import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -84,7 +83,8 @@ def test_a_partial_run_is_judged_by_its_own_parts_and_does_not_pass_the_commit(r
 def merge_after_jobs(root: Path, *jobs: str) -> int:
     """Run each list of parts as a job with a record of its own, and merge all records."""
     for parts in jobs:
-        main(["--only", parts, "--out", tempfile.mkdtemp(dir=root / "ignored", prefix="job-")], root)
+        attempt = 9 + len(list((root / "ignored").glob("job-*")))  # in the order of names, 10 comes before 9
+        main(["--only", parts, "--out", str(root / f"ignored/job-0-attempt-{attempt}")], root)
     return merge(sorted((root / "ignored").glob("job-*/*")), root)
 
 
@@ -98,6 +98,15 @@ def test_merged_records_pass_only_when_every_part_has_passed_in_one_of_them(root
     assert merge_after_jobs(root, "one") == 0
     assert record_of(root)["passed"]
     assert record_of(root)["parts"]["one"]["earlier_failures"] == ["see the log"]
+
+
+@pytest.mark.parametrize(("script", "outcome"), [("exit 1", "failed"), ("exit 77", "skipped")])
+def test_an_earlier_pass_and_a_job_that_did_not_run_a_part_hide_nothing(root: Path, script: str, outcome: str) -> None:
+    assert merge_after_jobs(root, "") == 0
+    (root / "ignored/one").write_text(script)
+    assert merge_after_jobs(root, "one", "check") == 1
+    parts = record_of(root)["parts"]
+    assert {name: part["outcome"] for name, part in parts.items() if part["outcome"] != "passed"} == {"one": outcome}
 
 
 def test_records_of_another_commit_are_not_merged(root: Path) -> None:
