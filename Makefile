@@ -25,7 +25,7 @@ run: setup ## Run a cluster of three nodes on this machine; ARGS go to `mys3d de
 # tests/conftest.py says how the workers share the tests.
 WORKERS ?= auto
 in_workers = $(BIN)/python -m pytest -n $(WORKERS) --no-loadscope-reorder $(if $(JUNIT),--junitxml='$(JUNIT)')
-# The two tiers record the time of each test. SPLIT=2/3 runs the second of three shares, as a job of CI does.
+# The two tiers record the time of each test. SPLIT=2/3 runs the second of three groups, as a job of CI does.
 tier = $(in_workers) -p tests.harness.durations --durations-file=build/durations/$@.jsonl \
 	$(if $(SPLIT),-p tests.harness.splitting --split=$(SPLIT))
 # These read the source and the manual. `make check` runs them, so `make test` does not.

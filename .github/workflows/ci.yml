@@ -41,7 +41,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.14"
-      - name: Run this share of .ci/run, as root
+      - name: Run this part of .ci/run, as root
         run: |
           sudo git config --system --add safe.directory "$PWD"
           sudo env CI=true PATH="$PATH:$CONDA/condabin" PYTHON=python3.14 .ci/install

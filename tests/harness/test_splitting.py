@@ -20,7 +20,7 @@ def test_it(kind, number): ...
 """
 
 
-def test_the_shares_have_each_selected_test_once_and_an_equal_part_of_each_file(tmp_path: Path) -> None:
+def test_the_groups_have_each_selected_test_once_and_an_equal_part_of_each_file(tmp_path: Path) -> None:
     for count in (1, 2, 9):
         (tmp_path / f"test_{count}.py").write_text(TOY_TESTS.format(count=count))
 
@@ -30,12 +30,12 @@ def test_the_shares_have_each_selected_test_once_and_an_equal_part_of_each_file(
         printed = subprocess.check_output([*command, *options], cwd=tmp_path, env=environment, text=True)
         return [line for line in printed.splitlines() if "::" in line]
 
-    shares = [collect(f"--split={number}/3") for number in (1, 2, 3)]
-    assert Counter(test for share in shares for test in share) == Counter(collect())
-    assert [sum(test.startswith("test_9.py") for test in share) for share in shares] == [3, 3, 3]
+    groups = [collect(f"--split={number}/3") for number in (1, 2, 3)]
+    assert Counter(test for group in groups for test in group) == Counter(collect())
+    assert [sum(test.startswith("test_9.py") for test in group) for group in groups] == [3, 3, 3]
 
 
 @pytest.mark.parametrize("text", ["0/3", "4/3", "1/0", "2", "", "a/b"])
-def test_a_share_that_does_not_exist_is_refused(text: str) -> None:
+def test_a_group_that_does_not_exist_is_refused(text: str) -> None:
     with pytest.raises(argparse.ArgumentTypeError, match="expected one of 1/N to N/N"):
         parse_split(text)
