@@ -7,7 +7,7 @@ three serving. The load balancer and the faults are the work of another process,
 import json
 import math
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import asdict, dataclass, field
 from functools import partial
 from typing import Any, Final
@@ -17,6 +17,7 @@ from .client import Client, send
 from .errors import StoreError
 from .faults import NODES, Error, Request, Slowness
 from .program import Program
+from .request_log import RequestLog
 from .server import Server
 from .store import Account
 
@@ -45,6 +46,7 @@ class Nodes:
             program,
         )
         self._control_url = ""
+        self.log = RequestLog(partial(self.ask, "requests"))
 
     @contextmanager
     def lent(self) -> Iterator["Cluster"]:
@@ -58,7 +60,10 @@ class Nodes:
         self._control_url = injector["control"]
         self.ask("begin", data=str(self._server.directory / _DATA), port=self._server.port)
         admins = [Client(node["admin"], cluster["access_key"], cluster["secret_key"]) for node in cluster["nodes"]]
-        with new_account(self._server, injector["endpoint"], partial(self.ask, "heal"), nodes=admins) as account:
+        with (
+            closing(self.log),
+            new_account(self._server, injector["endpoint"], partial(self.ask, "heal"), nodes=admins) as account,
+        ):
             endpoints = {node["name"]: node["s3"] for node in cluster["nodes"]}
             yield Cluster(**asdict(account), endpoints=endpoints, _nodes=self)
 
@@ -85,8 +90,7 @@ class Cluster(Account):
     @property
     def requests(self) -> list[Request]:
         """The requests of this test that reached the load balancer, oldest first."""
-        rows = self._nodes.ask("requests")
-        return [Request(row["method"], row["path"], row["node"], row["status"]) for row in rows]
+        return self._nodes.log.entries()
 
     def kill(self, *names: str) -> None:
         """End nodes with SIGKILL. Their requests break off, and the load balancer skips them."""

@@ -3,9 +3,10 @@
 import math
 import threading
 from collections import deque
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import astuple, dataclass
 from http import HTTPStatus
-from typing import Final
+from typing import Any, Final
 
 NODES: Final = ("n1", "n2", "n3")
 REQUESTS_MAX: Final = 100_000  # that a test can look at; older ones are dropped
@@ -20,14 +21,36 @@ _CODES: Final = {
 }
 
 
+class _Updatable:
+    """Holds the function that updates a request. As a field, it would be part of `asdict` and `astuple`."""
+
+    __slots__ = ("_update",)
+
+    def follow(self, update: Callable[[], None] | None) -> None:
+        """Have `update` called whenever an unknown node or status is read, also by `==` and `repr`."""
+        self._update = update
+
+
 @dataclass(slots=True)
-class Request:
+class Request(_Updatable):
     """One request that reached the load balancer."""
 
     method: str
     path: str  # as it was sent, with the query
     node: str | None = None  # None: no node got it
     status: int | None = None  # None: no response was sent, or not yet
+
+    def __post_init__(self) -> None:
+        self.follow(None)
+
+    def __getattribute__(self, name: str) -> Any:
+        if name in ("node", "status") and object.__getattribute__(self, name) is None and (update := self._update):
+            update()
+        return object.__getattribute__(self, name)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy has the present values, and follows nothing."""
+        return Request, astuple(self)
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +94,7 @@ class Faults:
         self.slowness: dict[str, Slowness] = {}  # by node
         self._errors: list[Error] = []
         self._requests: deque[Request] = deque(maxlen=REQUESTS_MAX)
+        self._requests_count = 0  # with those that were dropped
         self._next = 0
         self._lock = threading.Lock()
 
@@ -86,14 +110,16 @@ class Faults:
         with self._lock:
             self._next = NODES.index(node)
 
-    def requests(self) -> list[Request]:
+    def numbered_requests(self) -> dict[int, Request]:
+        """A request keeps its number when older ones are dropped."""
         with self._lock:
-            return list(self._requests)
+            return dict(enumerate(self._requests, self._requests_count - len(self._requests)))
 
     def admit(self, request: Request) -> Error | None:
         """Record a request, and return the error that it gets."""
         with self._lock:
             self._requests.append(request)
+            self._requests_count += 1
             for index, error in enumerate(self._errors):
                 if error.method in (None, request.method):
                     error.count -= 1

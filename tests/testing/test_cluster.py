@@ -1,6 +1,8 @@
 """The faults of the fixture `mys3d_cluster`, on its real nodes."""
 
+import copy
 import random
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
@@ -9,6 +11,8 @@ from botocore.exceptions import ClientError, ConnectionClosedError, ReadTimeoutE
 from mys3d.cli.dev.fault_injector import FaultInjector
 from mys3d.cli.failure import Failure
 from mys3d.testing.cluster import Nodes
+from mys3d.testing.faults import Request
+from mys3d.testing.server import wait_for
 
 pytestmark = pytest.mark.slow
 PATIENT = {"retries": {"total_max_attempts": 10, "mode": "standard"}}
@@ -73,6 +77,30 @@ def test_a_paused_node_gets_the_next_request_and_the_retry_goes_elsewhere(cluste
     assert [request.node for request in cluster.requests[:2]] == ["n2", "n3"]
     cluster.resume("n2")
     assert connect(cluster, endpoint=cluster.endpoints["n2"]).head_object(Bucket=cluster.bucket, Key="a")
+
+
+def test_an_entry_of_the_requests_shows_a_response_that_arrives_later(cluster, connect) -> None:
+    cluster.pause("n2")
+    with ThreadPoolExecutor() as pool:
+        listing = pool.submit(connect(cluster).list_buckets)
+        assert wait_for(lambda: cluster.requests and cluster.requests[0].node)
+        entry = cluster.requests[0]
+        copied = copy.deepcopy(entry)
+        cluster.resume("n2")
+        listing.result()
+    assert (entry, copied) == (Request("GET", "/", "n2", 200), Request("GET", "/", "n2", None))
+    assert repr(entry) == "Request(method='GET', path='/', node='n2', status=200)"
+
+
+def test_an_entry_never_shows_a_response_of_the_next_test(nodes, connect) -> None:
+    with nodes.lent() as cluster:
+        cluster.slow("n1", seconds=3600)
+        with pytest.raises(ReadTimeoutError):
+            connect(cluster, read_timeout=0.3).list_buckets()
+        (entry,) = cluster.requests
+    with nodes.lent() as cluster:
+        connect(cluster).list_buckets()
+        assert (cluster.requests[0].status, entry.status) == (200, None)
 
 
 def test_a_kill_breaks_off_a_download(cluster, connect) -> None:

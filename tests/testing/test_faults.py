@@ -11,7 +11,15 @@ def test_errors_are_used_in_order_by_requests_of_their_method() -> None:
     faults.add_error(Error(503, count=2))
     errors = [faults.admit(Request(method, "/")) for method in ("GET", "PUT", "PUT", "PUT")]
     assert [error and error.code for error in errors] == ["SlowDown", "InternalError", "SlowDown", None]
-    assert len(faults.requests()) == 4
+    assert len(faults.numbered_requests()) == 4
+
+
+def test_a_request_keeps_its_number_when_older_ones_are_dropped(monkeypatch) -> None:
+    monkeypatch.setattr("mys3d.testing.faults.REQUESTS_MAX", 2)
+    faults = Faults()
+    for path in "abc":
+        faults.admit(Request("GET", path))
+    assert faults.numbered_requests() == {1: Request("GET", "b"), 2: Request("GET", "c")}
 
 
 def test_nodes_take_turns_from_the_chosen_one() -> None:

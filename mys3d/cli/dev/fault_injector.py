@@ -16,7 +16,6 @@ import sys
 import threading
 from collections.abc import Sequence
 from contextlib import closing, suppress
-from dataclasses import asdict
 from functools import partial
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
@@ -75,8 +74,19 @@ class FaultInjector:
         self.balancer.ports = {name: node.port for name, node in self._nodes.items()}
         self.balancer.faults = Faults()
 
-    def requests(self) -> list[dict[str, Any]]:
-        return [asdict(request) for request in self.balancer.faults.requests()]
+    def requests(self, number: int | None = None) -> list[dict[str, Any]]:
+        """All requests, or the one with this number. The status is read first, because it makes the node final."""
+        return [
+            {
+                "number": each,
+                "status": request.status,
+                "node": request.node,
+                "method": request.method,
+                "path": request.path,
+            }
+            for each, request in self.balancer.faults.numbered_requests().items()
+            if number in (None, each)
+        ]
 
     def kill(self, names: Sequence[str]) -> None:
         for name in names:

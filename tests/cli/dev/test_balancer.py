@@ -43,7 +43,7 @@ def test_requests_pass_unchanged_and_take_turns(balancer, account, connect) -> N
     s3.delete_object(**key)
     with pytest.raises(ClientError, match="SignatureDoesNotMatch"):  # before the body has arrived
         connect(Store(account.endpoint, account.access_key, "wrong")).put_object(**key, Body=io.BytesIO(BODY))
-    seen = [(request.method, request.node, request.status) for request in balancer.faults.requests()]
+    seen = [(request.method, request.node, request.status) for request in balancer.faults.numbered_requests().values()]
     assert seen[:4] == [("PUT", "n1", 200), ("HEAD", "n2", 200), ("GET", "n3", 200), ("DELETE", "n1", 204)]
 
 
@@ -67,7 +67,10 @@ def test_nodes_that_are_down_are_skipped(balancer, account, connect) -> None:
         balancer.ports["n3"] = closed.getsockname()[1]
         with pytest.raises(ClientError, match="BadGateway"):
             connect(account).list_buckets()
-    assert [(request.node, request.status) for request in balancer.faults.requests()] == [("n3", 200), (None, 502)]
+    assert [(request.node, request.status) for request in balancer.faults.numbered_requests().values()] == [
+        ("n3", 200),
+        (None, 502),
+    ]
 
 
 def test_only_the_slow_node_is_slow(balancer, account, connect) -> None:

@@ -23,4 +23,4 @@ def test_only_its_actions_run_and_only_with_the_secret() -> None:
         assert send("POST", f"{control}/fail_next", error).status == 200
         assert send("GET", f"{facts['endpoint']}/bucket").status == 500
         seen = send("POST", f"{control}/requests", b"{}").json()
-        assert seen == [{"method": "GET", "path": "/bucket", "node": None, "status": 500}]
+        assert seen == [{"number": 0, "method": "GET", "path": "/bucket", "node": None, "status": 500}]
