@@ -7,12 +7,12 @@ Source: docs/decisions/0137-attached-fixtures-and-shared-data.md.
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Final
 from urllib.parse import urlsplit
 
-from .accounts import Key, create_account, delete_account
+from .accounts import Key, create_account, delete_account, delete_keys, delete_plain_account
 from .client import Client, send
 from .errors import StoreError
 from .store import Account
@@ -33,16 +33,26 @@ class AttachedStore:
         self._admin = Client(_checked(admin_endpoint or _next_port(self._endpoint)), access_key, secret_key)
         _wait_until_ready(self._endpoint, _READY_SECONDS, "start the store, or correct --mys3d-endpoint")
         _wait_until_ready(self._admin.endpoint, 0, _ADMIN_HINT)
+        self._unfinished: list[Account] = []  # created here, and their deletion has failed; oldest first
 
     @contextmanager
     def new_account(self, key: Key, report: Callable[[str], None]) -> Iterator[Account]:
-        """`report` gets a sentence if the account cannot be deleted afterwards. Raises StoreError."""
-        account = Account(self._endpoint, key.access_key, key.secret_key, bucket=create_account(self._admin, key))
+        """`report` gets a sentence for each account that cannot be deleted whole. Raises StoreError."""
+        self._retry_unfinished(report)
+        account = Account(self._endpoint, key.access_key, key.secret_key, bucket="")
+        name = create_account(self._admin, key, lambda name: self._delete(replace(account, bucket=name), report))
+        account = replace(account, bucket=name)
         try:
-            account = replace(account, region=self._region_of(account.bucket))
+            account = replace(account, region=self._region_of(name))
             yield account
         finally:
             self._delete(account, report)
+
+    def close(self, report: Callable[[str], None]) -> None:
+        """Try the unfinished accounts for the last time, and report those that stay."""
+        for account in list(self._unfinished):
+            if reason := self._finish(account, report):
+                report(f"the account {account.bucket} may stay on {self._endpoint}, even with a working key: {reason}")
 
     def _region_of(self, bucket: str) -> str:
         """A store names the region of a bucket to anyone, so this also proves that both ports belong together."""
@@ -54,14 +64,31 @@ class AttachedStore:
         return region
 
     def _delete(self, account: Account, report: Callable[[str], None]) -> None:
-        name = account.bucket
+        """A failure is not raised: the account stays unfinished, and `close` reports it if all retries fail too."""
+        self._unfinished.append(account)
+        with suppress(StoreError):
+            if delete_plain_account(self._admin, account):
+                self._unfinished.remove(account)
+                return
+        self._finish(account, report)
+
+    def _retry_unfinished(self, report: Callable[[str], None]) -> None:
+        """Only the newest may still have the key that the next test gets. Raises StoreError if it keeps that key."""
+        for account in self._unfinished[::-1]:
+            if self._finish(account, report):
+                delete_keys(self._admin, account.bucket)
+                return
+
+    def _finish(self, account: Account, report: Callable[[str], None]) -> str:
+        """Return why the account is still unfinished, or nothing."""
         try:
-            if left := delete_account(self._admin, account):
-                report(f"the account {name} stays on {self._endpoint}, with {' and '.join(left)}")
-                for access_key in self._admin.call("user-list", user=name)[0]["access_keys"]:
-                    self._admin.call("key-delete", access_key=access_key)  # the next test gets the same key
+            left = delete_account(self._admin, account)
         except StoreError as error:
-            raise StoreError(f"the account {name} could not be deleted: {error}") from error
+            return str(error)
+        self._unfinished.remove(account)
+        if left:
+            report(f"the account {account.bucket} stays on {self._endpoint}, with {' and '.join(left)}")
+        return ""
 
 
 def _checked(endpoint: str) -> str:

@@ -20,6 +20,7 @@ from .errors import Refused, StoreError
 REQUEST_SECONDS: Final = 60.0  # machines that run tests are busy
 
 _API_PATH: Final = "/_mys3d/api/v1"
+_ERROR_BYTES_SHOWN: Final = 500
 _RESPONSE_BYTES_MAX: Final = 256 * 1024 * 1024  # the largest is the list of a test's requests
 
 
@@ -35,6 +36,12 @@ class Response:
             return json.loads(self.body)
         except ValueError:
             return None
+
+    def require_known_outcome(self, action: str) -> None:
+        """Raise StoreError after a server error. That is no refusal: the request may have been carried out."""
+        if self.status >= 500:
+            text = self.body[:_ERROR_BYTES_SHOWN].decode(errors="replace")
+            raise StoreError(f"{action} got the status {self.status}: {text}")
 
 
 def send(
@@ -65,6 +72,7 @@ class Client:
         """Make a call of the admin API, and return its JSON. Raises Refused, StoreError."""
         body = json.dumps(fields).encode()
         response = self.request("POST", f"{_API_PATH}/{name}", body, {"content-type": "application/json"})
+        response.require_known_outcome(f"{name} at {self.endpoint}")
         document = response.json()
         if response.status == 200 and document is not None:
             return document

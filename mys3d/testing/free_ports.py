@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Final
 
-_HOST: Final = "127.0.0.1"
+HOST: Final = "127.0.0.1"
 _STEP: Final = 10  # between the nodes of `mys3d dev`; a node uses the first three ports of its ten
 PORTS: Final = range(20_000, 32_000, _STEP)  # below what Linux gives to outgoing connections
 _ATTEMPTS_MAX: Final = 1000
@@ -30,7 +30,7 @@ def reserved_ports(nodes_count: int) -> Iterator[int]:
             if is_reserved and all(_is_free(port + offset) for port in groups for offset in range(3)):
                 yield first
                 return
-    raise NoFreePorts(f"found no free ports on {_HOST} between {PORTS.start} and {PORTS.stop}")
+    raise NoFreePorts(f"found no free ports on {HOST} between {PORTS.start} and {PORTS.stop}")
 
 
 def _is_free(port: int) -> bool:
@@ -41,7 +41,7 @@ def _is_free(port: int) -> bool:
 
 def _binds(probe: socket.socket, port: int) -> bool:
     try:
-        probe.bind((_HOST, port))
+        probe.bind((HOST, port))
     except OSError:
         return False
     return True

@@ -43,6 +43,7 @@ def _list(iam: Client, action: str, tag: str, **parameters: str) -> Iterator[str
 def _call(iam: Client, action: str, **parameters: str) -> ElementTree.Element:
     body = urlencode({"Action": action, "Version": "2010-05-08", **parameters}).encode()
     response = iam.request("POST", "/", body, {"content-type": "application/x-www-form-urlencoded"}, "iam")
+    response.require_known_outcome(action)
     try:
         document = ElementTree.fromstring(response.body)
     except ElementTree.ParseError as error:

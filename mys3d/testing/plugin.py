@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING, Final
 import pytest
 
 from .errors import StoreError
+from .free_ports import HOST
 from .program import Program, find_program
-from .server import HOST, Server
+from .server import Server
 from .store import ROOT_KEY, Account, single_node
 from .variables import directing_clients
 
@@ -35,7 +36,7 @@ _SETTINGS: Final = {
     "secret_key": f"the secret of that key (default: {ROOT_KEY})",
 }
 
-_redirected_tests: Final[list[Account]] = []  # the accounts of the running test
+_fixtures_of_test: Final[list[str]] = []  # the names of those that have set the variables for the running test
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -56,7 +57,11 @@ def account(
     """
     from .accounts import TEST_KEY
 
-    with _without_traceback(), _account(request, _mys3d_store, TEST_KEY) as created, _for_test(created, monkeypatch):
+    with (
+        _without_traceback(),
+        _account(request, _mys3d_store, TEST_KEY) as created,
+        _for_test("mys3d", created, monkeypatch),
+    ):
         yield created
 
 
@@ -67,15 +72,17 @@ def mys3d_shared(request: pytest.FixtureRequest) -> Iterator[Account]:
     The variables stay set until the run ends. In a test that also has mys3d or mys3d_cluster, they point to that.
     """
     from .accounts import Key
+    from .guard import keeping_settings
 
-    if _redirected_tests:  # the end of this test would restore the variables of the developer's real account
-        pytest.fail("mys3d_shared cannot start after mys3d or mys3d_cluster: name it as an argument", pytrace=False)
+    if _fixtures_of_test:  # the variables of the running test have to keep pointing to its own account
+        pytest.fail(f"mys3d_shared cannot start after {_fixtures_of_test[-1]}: name it as an argument", pytrace=False)
     with (
         _without_traceback(),
-        _store(request.config) as store,  # not that of `mys3d`, which is replaced when a test leaves a locked object
+        _store(request) as store,  # not that of `mys3d`, which is replaced when a test leaves a locked object
         _account(request, store, Key()) as created,
         pytest.MonkeyPatch.context() as monkeypatch,
         directing_clients(created, monkeypatch),
+        keeping_settings(request.config),
     ):
         yield created
 
@@ -86,13 +93,13 @@ def mys3d_cluster(_mys3d_nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Itera
 
     Methods: kill, restart, pause, resume, slow, fail_next, heal. All faults end with the test.
     """
-    with _without_traceback(), _mys3d_nodes.lent() as cluster, _for_test(cluster, monkeypatch):
+    with _without_traceback(), _mys3d_nodes.lent() as cluster, _for_test("mys3d_cluster", cluster, monkeypatch):
         yield cluster
 
 
 @pytest.fixture(scope="session")
-def _mys3d_store(pytestconfig: pytest.Config) -> Iterator[Server | AttachedStore]:
-    with _without_traceback(), _store(pytestconfig) as store:
+def _mys3d_store(request: pytest.FixtureRequest) -> Iterator[Server | AttachedStore]:
+    with _without_traceback(), _store(request) as store:
         yield store
 
 
@@ -113,13 +120,18 @@ def _without_traceback() -> Iterator[None]:
 
 
 @contextmanager
-def _store(config: pytest.Config) -> Iterator[Server | AttachedStore]:
+def _store(request: pytest.FixtureRequest) -> Iterator[Server | AttachedStore]:
     """The running store that the settings name, or else a server of our own, which is not started yet."""
+    config = request.config
     if endpoint := _setting(config, "endpoint"):
         from .attached import AttachedStore
 
         key = _setting(config, "access_key") or ROOT_KEY, _setting(config, "secret_key") or ROOT_KEY
-        yield AttachedStore(endpoint, _setting(config, "admin_endpoint"), *key)
+        store = AttachedStore(endpoint, _setting(config, "admin_endpoint"), *key)
+        try:
+            yield store
+        finally:
+            store.close(partial(_report, request))
     else:
         with closing(single_node(program=_program(config))) as server:
             yield server
@@ -138,13 +150,13 @@ def _account(
 
 
 @contextmanager
-def _for_test(store: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    _redirected_tests.append(store)
+def _for_test(fixture: str, store: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    _fixtures_of_test.append(fixture)
     try:
         with directing_clients(store, monkeypatch):
             yield
     finally:
-        _redirected_tests.pop()
+        _fixtures_of_test.pop()
 
 
 def _report(request: pytest.FixtureRequest, sentence: str) -> None:

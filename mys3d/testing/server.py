@@ -16,8 +16,6 @@ from .errors import StoreError
 from .free_ports import reserved_ports
 from .program import Program, find_program
 
-HOST: Final = "127.0.0.1"
-
 _NODE_FILES: Final = ("*/node.json", "*/*/node.json")  # of a temporary node, and of `mys3d dev`
 _START_ATTEMPTS_MAX: Final = 5
 _START_SECONDS: Final = 120.0  # a few are usual; machines that run tests are busy

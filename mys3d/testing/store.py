@@ -5,8 +5,9 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from typing import Final
 
+from .free_ports import HOST
 from .program import Program
-from .server import HOST, Server
+from .server import Server
 
 ROOT_KEY: Final = "minioadmin"  # the access key of a temporary node, and its secret
 
@@ -17,7 +18,7 @@ class Store:
 
     endpoint: str
     access_key: str = ROOT_KEY
-    secret_key: str = ROOT_KEY
+    secret_key: str = field(default=ROOT_KEY, repr=False)  # pytest prints the arguments of a failed test
     region: str = "us-east-1"
 
 

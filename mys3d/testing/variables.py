@@ -29,12 +29,11 @@ _UNSET: Final = (
     "AWS_ENDPOINT_URL_STS",
     "AWS_ENDPOINT_URL_IAM",
 )
+_NO_PROXY: Final = ("no_proxy", "NO_PROXY")
 
 
-@contextmanager
-def directing_clients(store: Store, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Point the AWS SDKs at the store, whatever account the developer's shell and files are set up for."""
-    variables = {
+def _variables_for(store: Store) -> dict[str, str]:
+    return {
         "AWS_ENDPOINT_URL": store.endpoint,
         "AWS_ACCESS_KEY_ID": store.access_key,
         "AWS_SECRET_ACCESS_KEY": store.secret_key,
@@ -44,10 +43,19 @@ def directing_clients(store: Store, monkeypatch: pytest.MonkeyPatch) -> Iterator
         "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
         "AWS_ALLOW_HTTP": "true",  # for Rust's object_store: Polars, delta-rs, obstore
     }
+
+
+VARIABLES: Final = (*_UNSET, *_NO_PROXY, *_variables_for(Store("")))  # all that `directing_clients` changes
+
+
+@contextmanager
+def directing_clients(store: Store, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Point the AWS SDKs at the store, whatever account the developer's shell and files are set up for."""
+    variables = _variables_for(store)
     direct = os.environ.get("no_proxy") or os.environ.get("NO_PROXY")
     if direct != "*":
         host = urlsplit(store.endpoint).hostname or ""
-        variables |= dict.fromkeys(("no_proxy", "NO_PROXY"), f"{direct},{host}" if direct else host)
+        variables |= dict.fromkeys(_NO_PROXY, f"{direct},{host}" if direct else host)
     undo = monkeypatch.undo
 
     def redirect() -> None:
@@ -63,27 +71,30 @@ def directing_clients(store: Store, monkeypatch: pytest.MonkeyPatch) -> Iterator
 
     redirect()
     # `boto3.client()` caches credentials in a default session. Keep those of this test apart from all others.
-    before = _swap_boto3_session(None)
-    _clear_s3fs_instances()
+    before = swap_boto3_session(None)
+    clear_s3fs_instances()
     try:
         with pytest.MonkeyPatch.context() as own:
             own.setattr(monkeypatch, "undo", undo_and_redirect)
             yield
     finally:
-        _swap_boto3_session(before)
-        _clear_s3fs_instances()
+        swap_boto3_session(before)
+        clear_s3fs_instances()
 
 
-def _clear_s3fs_instances() -> None:
+def clear_s3fs_instances() -> None:
     """`S3FileSystem()` returns a cached instance, with the endpoint and the listings of whichever test made it."""
     if (s3fs := sys.modules.get("s3fs")) is not None:
         s3fs.S3FileSystem.clear_instance_cache()
 
 
-def _swap_boto3_session(session: object) -> object:
-    boto3 = sys.modules.get("boto3")
-    if boto3 is None:
-        return None
-    before = getattr(boto3, "DEFAULT_SESSION", None)
-    vars(boto3)["DEFAULT_SESSION"] = session
+def boto3_session() -> object:
+    """None: boto3 has no default session, or is not imported."""
+    return getattr(sys.modules.get("boto3"), "DEFAULT_SESSION", None)
+
+
+def swap_boto3_session(session: object) -> object:
+    before = boto3_session()
+    if (boto3 := sys.modules.get("boto3")) is not None:
+        vars(boto3)["DEFAULT_SESSION"] = session
     return before

@@ -5,7 +5,7 @@ import datetime
 import pytest
 from botocore.exceptions import ClientError
 
-from mys3d.testing.accounts import new_account
+from mys3d.testing.accounts import TEST_KEY, new_account
 from mys3d.testing.client import Client
 from mys3d.testing.store import Store
 
@@ -40,6 +40,11 @@ def test_a_cached_client_acts_as_the_account_of_the_present_test(server, connect
         assert "Versions" not in s3.list_object_versions(Bucket="uploads")
         with pytest.raises(ClientError, match="SignatureDoesNotMatch"):
             connect(Store(second.endpoint, second.access_key, "wrong")).list_buckets()
+
+
+def test_the_report_of_a_failed_test_shows_no_secret(server) -> None:
+    with lend(server) as account:
+        assert account.secret_key not in f"{account!r}{TEST_KEY!r}" and account.access_key in repr(account)
 
 
 def test_an_account_with_only_its_own_bucket_costs_four_admin_calls(server, connect, monkeypatch) -> None:

@@ -1,22 +1,26 @@
 """Accounts on a store that someone else runs."""
 
 import datetime
+import itertools
 import json
 import socket
 import threading
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPMessage
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
+from botocore.exceptions import ClientError
 
 from mys3d.testing import attached
 from mys3d.testing.accounts import Key
 from mys3d.testing.attached import AttachedStore
-from mys3d.testing.client import Client
+from mys3d.testing.client import Client, Response
 from mys3d.testing.errors import StoreError
 from mys3d.testing.server import Server
 from mys3d.testing.store import ROOT_KEY, Store
+from tests.testing.test_identities import TRUST
 
 READY = (200, json.dumps({"status": "ok", "reasons": []}))
 STARTING = (503, json.dumps({"status": "unavailable", "reasons": ["no leader"]}))
@@ -112,6 +116,79 @@ def test_an_account_that_cannot_be_completed_is_removed(endpoint, admin) -> None
         with pytest.raises(StoreError, match="refused key-create"), store.new_account(key, pytest.fail):
             pass
         assert contents(admin) == before
+
+
+def fail_request(patch: pytest.MonkeyPatch, fails: Callable[[str], bool], is_applied: bool = False) -> None:
+    """Signed requests for whose target `fails` is true get 503, or time out after they were carried out."""
+    request = Client.request
+
+    def failing(self, method: str, target: str, *more, **options) -> Response:
+        if not fails(target):
+            return request(self, method, target, *more, **options)
+        if not is_applied:
+            return Response(503, HTTPMessage(), b'{"error": "busy"}')
+        request(self, method, target, *more, **options)
+        raise StoreError("timed out")
+
+    patch.setattr(Client, "request", failing)
+
+
+@pytest.mark.parametrize("is_applied", [False, True])
+def test_whichever_request_fails_the_next_test_has_the_key_and_nothing_stays(
+    endpoint, admin, connect, is_applied: bool
+) -> None:
+    store, key, before = attach(endpoint), Key(), contents(admin)
+    iam = connect(Store(endpoint, key.access_key, key.secret_key), "iam")
+    for failing in itertools.count():
+        numbers = itertools.count(-failing)
+        with pytest.MonkeyPatch.context() as patch, suppress(StoreError):
+            fail_request(patch, lambda _, numbers=numbers: next(numbers) == 0, is_applied)
+            with store.new_account(key, pytest.fail):
+                iam.create_group(GroupName="readers")
+        with store.new_account(key, pytest.fail):
+            pass
+        assert contents(admin) == before, failing
+        if next(numbers) <= 0:
+            break
+    assert failing > 10
+
+
+def test_an_account_that_keeps_failing_loses_its_keys_and_is_reported_at_the_end(
+    endpoint, admin, connect, monkeypatch
+) -> None:
+    store, key, reports, before = attach(endpoint), Key(), [], contents(admin)
+    fail_request(monkeypatch, lambda target: target == "/")  # IAM
+    with store.new_account(key, pytest.fail) as first:
+        (iam := connect(first, "iam")).create_group(GroupName="readers")
+    with pytest.raises(ClientError, match="InvalidClientTokenId"):
+        iam.list_groups()
+    with store.new_account(key, pytest.fail):
+        store.close(reports.append)
+        assert iam.list_groups()["Groups"] == []
+    (report,) = reports
+    assert report.startswith(f"the account {first.bucket} may stay on {endpoint}") and "503" in report
+    monkeypatch.undo()
+    store.close(pytest.fail)
+    assert contents(admin) == before
+
+
+def test_a_store_that_is_down_gets_no_further_accounts(endpoint, monkeypatch) -> None:
+    store, key, reports = attach(endpoint), Key(), []
+    fail_request(monkeypatch, lambda _: True)
+    for _ in range(3):
+        with pytest.raises(StoreError, match="status 503"), store.new_account(key, pytest.fail):
+            pass
+    store.close(reports.append)
+    assert len(reports) == 1
+
+
+def test_an_account_that_has_deleted_its_own_key_is_deleted_with_its_role(endpoint, admin, connect) -> None:
+    before = contents(admin)
+    with attach(endpoint).new_account(Key(), pytest.fail) as account:
+        iam = connect(account, "iam")
+        iam.create_role(RoleName="reader", AssumeRolePolicyDocument=TRUST)
+        iam.delete_access_key(AccessKeyId=account.access_key)
+    assert contents(admin) == before
 
 
 @pytest.mark.parametrize("response", [(400, "<Error/>"), (200, "{}"), (200, "[]"), (302, ""), (503, "busy")])

@@ -95,6 +95,18 @@ def test_the_data_is_still_there(data, mys3d_shared):
     assert names() == [mys3d_shared.bucket, "uploads"]
 """
 
+FROZEN = """
+import time, pytest
+
+@pytest.fixture
+def clock():
+    with pytest.MonkeyPatch.context() as patch:
+        yield lambda: patch.setattr(time, "gmtime", lambda *_, past=time.gmtime(0): past)
+
+@pytest.mark.parametrize("number", range(2))
+def test_the_clock_is_wrong_at_the_teardown(clock, mys3d, number): clock()
+"""
+
 
 def run_pytest(project: Path, *arguments: str, code: int = 0, **variables: str) -> str:
     """Nothing may be left in the directory for temporary files."""
@@ -136,6 +148,13 @@ def test_the_examples_pass_under_xdist(tmp_path: Path) -> None:
 def test_shared_data_outlives_the_tests_that_have_an_account_of_their_own(tmp_path: Path) -> None:
     (tmp_path / "test_shared.py").write_text(SHARED)
     assert "3 passed" in run_pytest(tmp_path)
+
+
+def test_a_wrong_clock_at_a_teardown_fails_no_test_and_leaves_no_account(tmp_path: Path, endpoint, admin) -> None:
+    (tmp_path / "test_frozen.py").write_text(FROZEN)
+    before = admin.call("user-list")
+    assert "2 passed in" in run_pytest(tmp_path, f"--mys3d-endpoint={endpoint}")
+    assert admin.call("user-list") == before
 
 
 def test_shared_data_cannot_begin_inside_a_test_with_an_account(tmp_path: Path, endpoint: str) -> None:

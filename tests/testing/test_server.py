@@ -9,8 +9,8 @@ from contextlib import closing
 
 import pytest
 
-from mys3d.testing.free_ports import _is_free
-from mys3d.testing.server import HOST, wait_for
+from mys3d.testing.free_ports import HOST, _is_free
+from mys3d.testing.server import wait_for
 from mys3d.testing.store import single_node
 
 

@@ -15,7 +15,7 @@ import trio
 import xmltodict
 
 from mys3d.testing.faults import Error, Faults, Request, Slowness
-from mys3d.testing.server import HOST
+from mys3d.testing.free_ports import HOST
 
 _PIECE_BYTES: Final = 64 * 1024
 _PIECES_PER_SECOND: Final = 20  # of a throttled body
