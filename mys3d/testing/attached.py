@@ -32,6 +32,8 @@ class AttachedStore:
         self._endpoint = _checked(endpoint)
         self._admin = Client(_checked(admin_endpoint or _next_port(self._endpoint)), access_key, secret_key)
         _wait_until_ready(self._endpoint, _READY_SECONDS, "start the store, or correct --mys3d-endpoint")
+        if "x-amz-request-id" not in send("HEAD", f"{self._endpoint}/").headers:  # the admin port is ready too
+            raise StoreError(f"{self._endpoint} is not the S3 port of mys3d: correct --mys3d-endpoint")
         _wait_until_ready(self._admin.endpoint, 0, _ADMIN_HINT)
         self._unfinished: list[Account] = []  # created here, and their deletion has failed; oldest first
 

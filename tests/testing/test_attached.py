@@ -4,6 +4,8 @@ import datetime
 import itertools
 import json
 import socket
+import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
@@ -44,7 +46,7 @@ def other_server(*responses: tuple[int, str]) -> Iterator[tuple[str, list[str | 
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
             status, body = responses[min(len(seen), len(responses) - 1)]
             seen.append(self.headers["Authorization"])
-            self.wfile.write(f"HTTP/1.0 {status} -\r\n\r\n{body}".encode())
+            self.wfile.write(f"HTTP/1.0 {status} -\r\nx-amz-request-id: 1\r\n\r\n{body}".encode())
 
         do_GET = do_HEAD = do_POST = respond  # noqa: N815
 
@@ -88,6 +90,25 @@ def test_a_lock_is_reported_and_keeps_nothing_else(endpoint, admin, connect) -> 
     ] == [[]]
     with store.new_account(key, pytest.fail) as second:
         assert [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]] == [second.bucket]
+
+
+@pytest.mark.slow
+def test_the_steps_of_the_reference_remove_an_account_that_stays(server, endpoint, admin, connect) -> None:
+    before, reports = contents(admin), []
+    with attach(endpoint).new_account(Key(), reports.append) as account:
+        s3, locked = connect(account), f"{account.bucket}-locked"
+        s3.create_bucket(Bucket=locked, ObjectLockEnabledForBucket=True)
+        until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+        s3.put_object(Bucket=locked, Key="held", ObjectLockLegalHoldStatus="ON")
+        s3.put_object(Bucket=locked, Key="retained", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=until)
+    root = connect(Store(endpoint))
+    versions = root.list_object_versions(Bucket=locked)["Versions"]
+    held, retained = ({"Bucket": locked, "Key": each["Key"], "VersionId": each["VersionId"]} for each in versions)
+    root.put_object_legal_hold(**held, LegalHold={"Status": "OFF"})
+    root.delete_object(**retained, BypassGovernanceRetention=True)
+    for words in (["bucket", "delete", locked, "--yes"], ["user", "delete", account.bucket]):
+        subprocess.run([sys.executable, "-m", "mys3d", *words, "--data", server.node_directories()[0]], check=True)
+    assert len(reports) == 1 and contents(admin) == before
 
 
 @pytest.mark.slow
@@ -208,10 +229,16 @@ def test_an_account_that_the_s3_port_does_not_show_is_removed(admin, status: int
     assert contents(admin) == before
 
 
+def test_the_admin_port_as_the_endpoint_is_blamed_on_that_option(admin) -> None:
+    for admin_endpoint in (admin.endpoint, ""):
+        with pytest.raises(StoreError, match=f"^{admin.endpoint} is not the S3 port .*: correct --mys3d-endpoint$"):
+            attach(admin.endpoint, admin_endpoint)
+
+
 def test_a_store_that_starts_is_awaited_but_not_for_ever(admin, monkeypatch) -> None:
     with other_server(STARTING, STARTING, READY) as (starting, seen):
         attach(starting, admin.endpoint)
-    assert len(seen) == 3
+    assert len(seen) == 4  # the last one asks whether it is the S3 port
     monkeypatch.setattr(attached, "_READY_SECONDS", 0.1)
     with other_server(STARTING) as (stuck, _), pytest.raises(StoreError, match="is not ready: no leader"):
         attach(stuck, admin.endpoint)
