@@ -3,7 +3,8 @@
 A fixture that began before ours, such as one with `mock.patch.dict(os.environ)`, restores the developer's real account
 when it ends. So the settings are put back after each fixture and before each test.
 
-Invariant: what a later fixture or test changes holds until that fixture or test ends, and no longer.
+Invariant: what a later fixture or test changes holds until that fixture or test ends, and no longer. While a test has
+an account of its own, nothing is put back, and only fixtures of a wider scope begin with the shared settings.
 Source: docs/decisions/0137-attached-fixtures-and-shared-data.md.
 """
 
@@ -11,7 +12,7 @@ from __future__ import annotations  # pytest 6 does not export the types of its 
 
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from typing import Any, Final
 
 import pytest
@@ -22,16 +23,30 @@ _SESSION: Final = "boto3.DEFAULT_SESSION"  # it caches credentials, so it is tre
 
 _Settings = dict[str, Any]  # None: not set
 
+_before_own_accounts: Final[list[_Settings]] = []  # one for each account of the running test, oldest first
+
 
 @contextmanager
-def keeping_settings(config: pytest.Config) -> Iterator[None]:
-    """Keep the variables and boto3's default session as they are now."""
-    guard = _Guard()
-    config.pluginmanager.register(guard)
+def own_account() -> Iterator[None]:
+    """Mark the time in which the settings belong to an account of the running test."""
+    _before_own_accounts.append(_read())
     try:
         yield
     finally:
-        config.pluginmanager.unregister(guard)
+        _before_own_accounts.pop()
+
+
+@contextmanager
+def keeping_settings(config: pytest.Config, directing: AbstractContextManager[None]) -> Iterator[None]:
+    """Enter `directing`, and keep the variables and boto3's default session as it sets them."""
+    with ExitStack() as stack:
+        # At its end, `directing` must not restore the account of a test that has requested us while it ran.
+        with _temporarily(_before_own_accounts[0]) if _before_own_accounts else nullcontext():
+            stack.enter_context(directing)
+            guard = _Guard()
+        config.pluginmanager.register(guard)
+        stack.callback(config.pluginmanager.unregister, guard)
+        yield
 
 
 class _Guard:
@@ -39,7 +54,7 @@ class _Guard:
 
     def __init__(self) -> None:
         self._ours = self._last_seen = _read()
-        self._of_fixtures: dict[object, _Settings] = {}  # of those that have not ended, oldest first
+        self._of_fixtures: dict[pytest.FixtureDef[Any], _Settings] = {}  # of those that have not ended, oldest first
         self._of_test: _Settings = {}
         self._recordings_count = 0
 
@@ -59,15 +74,18 @@ class _Guard:
         self._restore()
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_fixture_setup(self, fixturedef: object, request: pytest.FixtureRequest) -> Iterator[None]:
+    def pytest_fixture_setup(
+        self, fixturedef: pytest.FixtureDef[Any], request: pytest.FixtureRequest
+    ) -> Iterator[None]:
         changes: _Settings = {}
-        with self._recording(changes):
+        outlives_account = request.scope != "function" and _before_own_accounts  # through `getfixturevalue`
+        with _temporarily(self._between_tests()) if outlives_account else nullcontext(), self._recording(changes):
             yield
         self._of_fixtures[fixturedef] = changes
         if request.scope != "function":
             request.addfinalizer(self._end_test)  # added last, so it runs before the fixture's own teardown
 
-    def pytest_fixture_post_finalizer(self, fixturedef: object) -> None:
+    def pytest_fixture_post_finalizer(self, fixturedef: pytest.FixtureDef[Any]) -> None:
         self._of_fixtures.pop(fixturedef, None)
         self._restore()
 
@@ -88,20 +106,45 @@ class _Guard:
         self._of_test.clear()
         self._restore()
 
+    def _between_tests(self) -> _Settings:
+        settings = dict(self._ours)
+        for fixturedef, changes in self._of_fixtures.items():
+            if fixturedef.scope != "function":
+                settings |= changes
+        return settings
+
     def _restore(self) -> None:
+        if _before_own_accounts:
+            return
         found, wanted = _read(), dict(self._ours)
         for changes in self._of_fixtures.values():
             wanted |= changes
         wanted |= {name: value for name, value in self._of_test.items() if value == found[name]}  # unless it is undone
-        for name in VARIABLES:
-            if wanted[name] is None:
-                os.environ.pop(name, None)
-            else:
-                os.environ[name] = wanted[name]
-        swap_boto3_session(wanted[_SESSION])
+        _write(wanted)
         if any(not wanted[name] == found[name] == self._last_seen[name] for name in VARIABLES):
             clear_s3fs_instances()
         self._last_seen = wanted
+
+
+@contextmanager
+def _temporarily(settings: _Settings) -> Iterator[None]:
+    before = _read()
+    _write(settings)
+    clear_s3fs_instances()
+    try:
+        yield
+    finally:
+        _write(before)
+        clear_s3fs_instances()
+
+
+def _write(settings: _Settings) -> None:
+    for name in VARIABLES:
+        if settings[name] is None:
+            os.environ.pop(name, None)
+        else:
+            os.environ[name] = settings[name]
+    swap_boto3_session(settings[_SESSION])
 
 
 def _read() -> _Settings:

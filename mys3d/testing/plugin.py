@@ -35,8 +35,7 @@ _SETTINGS: Final = {
     "access_key": f"an access key that may administer it (default: {ROOT_KEY})",
     "secret_key": f"the secret of that key (default: {ROOT_KEY})",
 }
-
-_fixtures_of_test: Final[list[str]] = []  # the names of those that have set the variables for the running test
+_ATTACH_HINT: Final = ", or give the fixtures a running store with --mys3d-endpoint"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -60,7 +59,7 @@ def account(
     with (
         _without_traceback(),
         _account(request, _mys3d_store, TEST_KEY) as created,
-        _for_test("mys3d", created, monkeypatch),
+        _for_test(created, monkeypatch),
     ):
         yield created
 
@@ -74,15 +73,12 @@ def mys3d_shared(request: pytest.FixtureRequest) -> Iterator[Account]:
     from .accounts import Key
     from .guard import keeping_settings
 
-    if _fixtures_of_test:  # the variables of the running test have to keep pointing to its own account
-        pytest.fail(f"mys3d_shared cannot start after {_fixtures_of_test[-1]}: name it as an argument", pytrace=False)
     with (
         _without_traceback(),
         _store(request) as store,  # not that of `mys3d`, which is replaced when a test leaves a locked object
         _account(request, store, Key()) as created,
         pytest.MonkeyPatch.context() as monkeypatch,
-        directing_clients(created, monkeypatch),
-        keeping_settings(request.config),
+        keeping_settings(request.config, directing_clients(created, monkeypatch)),
     ):
         yield created
 
@@ -93,7 +89,7 @@ def mys3d_cluster(_mys3d_nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> Itera
 
     Methods: kill, restart, pause, resume, slow, fail_next, heal. All faults end with the test.
     """
-    with _without_traceback(), _mys3d_nodes.lent() as cluster, _for_test("mys3d_cluster", cluster, monkeypatch):
+    with _without_traceback(), _mys3d_nodes.lent() as cluster, _for_test(cluster, monkeypatch):
         yield cluster
 
 
@@ -133,7 +129,7 @@ def _store(request: pytest.FixtureRequest) -> Iterator[Server | AttachedStore]:
         finally:
             store.close(partial(_report, request))
     else:
-        with closing(single_node(program=_program(config))) as server:
+        with closing(single_node(program=_program(config, _ATTACH_HINT))) as server:
             yield server
 
 
@@ -150,13 +146,11 @@ def _account(
 
 
 @contextmanager
-def _for_test(fixture: str, store: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    _fixtures_of_test.append(fixture)
-    try:
-        with directing_clients(store, monkeypatch):
-            yield
-    finally:
-        _fixtures_of_test.pop()
+def _for_test(store: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    from .guard import own_account
+
+    with own_account(), directing_clients(store, monkeypatch):
+        yield
 
 
 def _report(request: pytest.FixtureRequest, sentence: str) -> None:
@@ -175,8 +169,8 @@ def _given(config: pytest.Config, name: str) -> str:
     return config.getoption(f"mys3d_{name}", None) or os.environ.get(f"PYTEST_MYS3D_{name.upper()}", "")
 
 
-def _program(config: pytest.Config) -> Program:
+def _program(config: pytest.Config, hint: str = "") -> Program:
     """A relative path starts at the ini file that has it, or else where pytest was started."""
     name = os.path.expanduser(_setting(config, "program"))
     folder = config.inipath.parent if config.inipath and not _given(config, "program") else config.invocation_params.dir
-    return find_program(str(folder / name) if os.path.dirname(name) else name)
+    return find_program(str(folder / name) if os.path.dirname(name) else name, hint)

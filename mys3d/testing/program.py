@@ -19,8 +19,8 @@ _IMPORT_PATHS: Final = ("PYTHONPATH", "PYTHONHOME")
 _VERSION: Final = re.compile(r"mys3d (\d+)\.(\d+)")
 _VERSION_SECONDS: Final = 60.0
 _MISSING: Final = (
-    "mys3d is not on the PATH: run `pipx install .` in a clone of mys3d (Linux), name the program in "
-    f"{PROGRAM_VARIABLE}, or give the fixtures a running store with --mys3d-endpoint"
+    "mys3d is not on the PATH: run `pipx install .` in a clone of mys3d (Linux), or name the program in "
+    f"{PROGRAM_VARIABLE}"
 )
 
 
@@ -49,8 +49,11 @@ class Program:
             raise StoreError(f"{self.command[0]} is {version[0]}, and this needs {wanted} or later: upgrade it")
 
 
-def find_program(name: str = "") -> Program:
-    """The named program, else that of the variable, of this Python environment or of the PATH. Raises StoreError."""
+def find_program(name: str = "", hint: str = "") -> Program:
+    """The named program, else that of the variable, of this Python environment or of the PATH.
+
+    Raises StoreError, whose message ends with `hint` if mys3d is not installed.
+    """
     if name := name or os.environ.get(PROGRAM_VARIABLE, ""):
         path = shutil.which(os.path.expanduser(name))
         if path is None:
@@ -58,5 +61,5 @@ def find_program(name: str = "") -> Program:
     elif _IS_PART_OF_MYS3D:
         return Program((sys.executable, "-m", "mys3d"))
     elif (path := shutil.which("mys3d", path=sysconfig.get_path("scripts")) or shutil.which("mys3d")) is None:
-        raise StoreError(_MISSING)
+        raise StoreError(_MISSING + hint)
     return Program((os.path.abspath(path),))

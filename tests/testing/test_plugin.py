@@ -95,6 +95,51 @@ def test_the_data_is_still_there(data, mys3d_shared):
     assert names() == [mys3d_shared.bucket, "uploads"]
 """
 
+LATE = """
+import os, boto3, pytest
+
+def names():
+    return [bucket["Name"] for bucket in boto3.client("s3").list_buckets()["Buckets"]]
+
+@pytest.fixture(scope="session", autouse=True)
+def earliest():
+    yield
+    assert (os.environ["AWS_ACCESS_KEY_ID"], os.environ.get("AWS_ENDPOINT_URL")) == ("REAL", None)
+
+@pytest.fixture(scope="session")
+def data(mys3d_shared):
+    assert names() == [mys3d_shared.bucket]
+    yield
+    assert names() == [mys3d_shared.bucket]
+
+@pytest.fixture
+def own(mys3d):
+    yield
+    assert names() == [mys3d.bucket]
+
+@pytest.fixture
+def seen(mys3d_shared):
+    return names()
+
+def test_begin(mys3d_shared): pass
+
+def test_late(mys3d, own, request):
+    for name in ("capsys", "mys3d_shared", "data", "tmp_path"):
+        request.getfixturevalue(name)
+        assert names() == [mys3d.bucket]
+
+def test_later(mys3d_shared): assert names() == [mys3d_shared.bucket]
+def test_a_fixture_before_the_own_account(seen, mys3d, mys3d_shared): assert seen == [mys3d_shared.bucket]
+def test_a_fixture_after_the_own_account(mys3d, seen): assert seen == [mys3d.bucket]
+"""
+
+NO_PROGRAM = """
+import shutil, mys3d.testing.program
+
+mys3d.testing.program._IS_PART_OF_MYS3D = False
+shutil.which = lambda *_, **__: None
+"""
+
 FROZEN = """
 import time, pytest
 
@@ -157,9 +202,18 @@ def test_a_wrong_clock_at_a_teardown_fails_no_test_and_leaves_no_account(tmp_pat
     assert admin.call("user-list") == before
 
 
-def test_shared_data_cannot_begin_inside_a_test_with_an_account(tmp_path: Path, endpoint: str) -> None:
-    (tmp_path / "test_late.py").write_text("def test_late(mys3d, request): request.getfixturevalue('mys3d_shared')")
-    assert "name it as an argument" in run_pytest(tmp_path, f"--mys3d-endpoint={endpoint}", code=1)
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_shared_data_can_be_requested_inside_a_test_with_an_account(tmp_path: Path, endpoint, has_begun) -> None:
+    (tmp_path / "test_late.py").write_text(LATE)
+    options = [] if has_begun else ["--deselect=test_late.py::test_begin"]
+    run_pytest(tmp_path, f"--mys3d-endpoint={endpoint}", *options, AWS_ACCESS_KEY_ID="REAL")
+
+
+@pytest.mark.parametrize(("fixture", "can_attach"), [("mys3d", True), ("mys3d_cluster", False)])
+def test_without_a_program_only_a_fixture_that_can_attach_suggests_it(tmp_path: Path, fixture, can_attach) -> None:
+    (tmp_path / "test_one.py").write_text(f"{NO_PROGRAM}def test_one({fixture}): pass")
+    report = run_pytest(tmp_path, code=1)
+    assert "mys3d is not on the PATH" in report and ("--mys3d-endpoint" in report) == can_attach
 
 
 @pytest.mark.parametrize("workers", [(), pytest.param(("-p", "xdist", "-n", "2"), marks=pytest.mark.slow)])
