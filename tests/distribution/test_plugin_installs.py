@@ -37,8 +37,6 @@ class Project:
         self._installation.add(*packages)
         ignored = shutil.ignore_patterns("__pycache__", "test_asyncio.py", "test_s3fs.py")  # not of the manual
         self.examples = Path(shutil.copytree(ROOT / "tests/testing/examples", home / "examples", ignore=ignored))
-        example = self.examples / "test_shared_store.py"
-        example.write_text(example.read_text().replace("from mys3d.testing ", "from pytest_mys3d "))
 
     def shell(self, line: str, *, has_server: bool = True) -> str:
         """Run it with the environment active. `has_server`: the PATH has our mys3d, as after pipx."""

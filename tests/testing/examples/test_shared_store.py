@@ -1,7 +1,10 @@
 import boto3
 import pytest
 
-from mys3d.testing import temporary_store
+try:
+    from pytest_mys3d import temporary_store
+except ModuleNotFoundError:  # only the distribution mys3d is installed
+    from mys3d.testing import temporary_store
 
 
 @pytest.fixture(scope="session")
