@@ -19,4 +19,4 @@ def test_it_refuses_a_node_that_runs_other_software() -> None:
     setup = msgspec.msgpack.encode(Setup(NodeId("n"), "older", settings, (), (), False, "info", "text", (0, 0, 0)))
     ended = subprocess.run([sys.executable, "-m", PROGRAM], input=setup, capture_output=True, timeout=60, check=False)
     assert ended.returncode == 1
-    assert ended.stderr.endswith(b"restart the node\n") and ended.stderr.count(b"\n") == 1
+    assert ended.stderr.endswith(b"restart the node's process\n") and ended.stderr.count(b"\n") == 1
