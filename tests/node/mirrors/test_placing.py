@@ -143,7 +143,9 @@ async def test_a_disk_that_fails_while_it_is_filled_keeps_no_mirror(make_box, mo
         await until(lambda: len(current(node)) == 2)
         await box.put("kept", LARGE)
         filled = fail_during_next_filling(node, box.disks[failing], monkeypatch)
-        await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), "it hung")
+        # A filling that begins before the loss is noted never enters the list. That mirror is closed, but not wiped.
+        async with node.placing._looking:
+            await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), "it hung")
         await until(filled.is_set)
         await until(lambda: current(node) == {box.places[1 - failing]})
         await until(lambda: not (box.places[failing] / "cluster.key").exists())
