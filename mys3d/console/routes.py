@@ -10,6 +10,7 @@ from quart import Blueprint, Response
 from mys3d.console.frame.parts import Parts
 from mys3d.errors import Unavailable
 from mys3d.runtime.software import installation
+from mys3d.web.metrics import refusal
 
 
 def console_routes(parts: Parts) -> Blueprint:
@@ -21,8 +22,7 @@ def console_routes(parts: Parts) -> Blueprint:
         try:
             await installation().load("mys3d.console.pages")
         except Unavailable as error:
-            headers, kind = {"cache-control": "no-store"}, "text/plain; charset=utf-8"
-            return Response(f"{error}\n", HTTPStatus.SERVICE_UNAVAILABLE.value, headers, content_type=kind)
+            return refusal(HTTPStatus.SERVICE_UNAVAILABLE, str(error))
         return None
 
     @routes.get("/static/<name>")
