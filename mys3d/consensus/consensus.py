@@ -109,7 +109,8 @@ class Consensus:
         self.applier.distrust = store.distrust
         self.read_index = ReadIndex(self.raft, clock)
         self.ticker.on_hang, self.ticker.is_quiet = self._on_hang, self._is_quiet
-        self.ticker.is_spinning_up, self.ticker.is_store_damaged = disk.is_spinning_up, lambda: store.damage is not None
+        self.ticker.is_spinning_up = disk.is_spinning_up
+        self.ticker.is_store_damaged = lambda: store.damage is not None
         self.snapshots = Snapshots(store, self.raft, clock, sync)
         self.installer = Installer(self.raft, store, machine, self.applier, self.proposer)
         self._threads = trio.CapacityLimiter(scan_threads_max)

@@ -210,7 +210,8 @@ class Ticker:
     def begin(self) -> Work | None:
         """The first half of a cycle. Returns what must be written before `finish`, None when nothing."""
         started = self._began_at = self.clock.monotonic()
-        self.raft.spares_replies, self._applied_index = self._is_idle, self.raft.last_applied
+        self.raft.spares_replies = self._is_idle
+        self._applied_index = self.raft.last_applied
         self._deliver()
         self.raft.hand_over_when_slow()  # now that the acknowledgements of the slow sync are in
         self.raft.hand_over_when_witness()

@@ -193,7 +193,8 @@ class Node:
         # Ports
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
         bare = replace(bare, shards=blobs.shards, order=blobs.order, downloads=Downloads(buffers=self.buffers))
-        blobs.is_quiet, self.network.is_quiet = Quiet(bare), self._may_ping_less
+        blobs.is_quiet = Quiet(bare)
+        self.network.is_quiet = self._may_ping_less
         bare = replace(bare, is_quiet=blobs.is_quiet)
         self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
