@@ -55,7 +55,7 @@ class Spindle:
         return self._calls.run(self._notify_and_run, function, *args)
 
     def _notify_and_run(self, function: Callable[[Unpack[Args]], T], *args: *Args) -> T:
-        """The call is registered by now, so whoever sets a listener later finds it with `has_calls`."""
+        """Notify the listener, then run the call. A listener that is set later must check `has_calls`."""
         if self.can_sleep and (listener := self._spindles.on_next_call) is not None:
             self._spindles.on_next_call = None
             listener()

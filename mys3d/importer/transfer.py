@@ -71,8 +71,8 @@ class Transfers:
         self._large: Final = trio.Semaphore(limits.import_large_in_flight)
 
     @property
-    def obstacle(self) -> str:
-        """Why attempts keep failing, while they are retried. Empty once one has come further."""
+    def retry_error(self) -> str:
+        """The last error while retries keep failing. Empty once the transfer makes progress again."""
         is_stuck = self._failures_count > 1 and self.moved_bytes <= self._failed_at_bytes
         return self._failure if is_stuck else ""
 

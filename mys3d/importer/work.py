@@ -59,8 +59,8 @@ async def _keep_saving(progress: Progress, transfers: Transfers, own_job: OwnJob
             return
         counted = job.copied.copied_bytes + _copied_in_walk(job) - counted_before
         moving = max(0, transfers.moved_bytes - counted) if job.phase is Phase.COPYING else 0
-        why = shortened(transfers.obstacle) or ("" if moving > job.moving_bytes else job.error)
-        progress.job = replace(job, moving_bytes=moving, error=why)
+        error_text = shortened(transfers.retry_error) or ("" if moving > job.moving_bytes else job.error)
+        progress.job = replace(job, moving_bytes=moving, error=error_text)
         try:
             await progress.save()
         except Unavailable as error:  # an election must not end the copy of a large object

@@ -1,6 +1,6 @@
-"""Rows in memory.        Floor: registry (pure). Called by: tests, simulation.
+"""An in-memory metadata store for tests and the simulation.
 
-Law: passes the same contract suite as the RocksDB store, which it stands for.
+It passes the same contract tests as the RocksDB store.
 """
 
 from bisect import bisect_left, insort

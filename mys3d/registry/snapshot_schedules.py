@@ -267,7 +267,7 @@ def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period
 
 
 def _make_room(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSettings) -> None:
-    """Delete a snapshot beyond the retention count, if there is no slot for the undo snapshot of a restore.
+    """At the snapshot limit, delete one that exceeds the retention count, so that a restore can still be undone.
 
     The period that has most of them gives up its oldest, so that one period cannot crowd out another.
     """

@@ -38,7 +38,7 @@ class Response:
             return None
 
     def require_known_outcome(self, action: str) -> None:
-        """Raise StoreError after a server error. That is no refusal: the request may have been carried out."""
+        """Raise StoreError for a 5xx status, because the request may or may not have been applied."""
         if self.status >= 500:
             text = self.body[:_ERROR_BYTES_SHOWN].decode(errors="replace")
             raise StoreError(f"{action} got the status {self.status}: {text}")
@@ -47,7 +47,7 @@ class Response:
 def send(
     method: str, url: str, body: bytes = b"", headers: Mapping[str, str] | None = None, seconds: float = REQUEST_SECONDS
 ) -> Response:
-    """Send one request on a new connection. Raises StoreError if there is no response."""
+    """Send an HTTP request on a new connection. Raises StoreError on a connection error or timeout."""
     parts = urlsplit(url)
     connect = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
     try:

@@ -26,7 +26,7 @@ _POLL_SECONDS: Final = 0.01
 class Server:
     """`arguments` gets the first port, and `is_ready` this server. The command runs in `directory`.
 
-    `release` is the oldest one of mys3d that the caller works with. Raises StoreError if there is no program.
+    `release` is the minimum supported version of mys3d. Raises StoreError if the executable is not found.
     """
 
     def __init__(

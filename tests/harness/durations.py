@@ -6,7 +6,7 @@ time, and the wall time of a test depends on what runs beside it.
 
 A test's CPU time is that of its worker and all descendants since the previous test ended, so it includes the fixtures
 that the test sets up and what a shared cluster does meanwhile.
-LIMIT: a process that outlives its parent is no longer a descendant, so its time since the last look is missing.
+An orphaned process is no longer a descendant, so its CPU time since the last sample is not counted.
 """
 
 import argparse

@@ -126,7 +126,7 @@ def count(number: int, language: str = words.ENGLISH) -> str:
 @cache
 def icon(name: str) -> Markup:
     """One of the files in `icons`, in the colour and the size of the text around it."""
-    assert name in _ICONS, f"there is no icon {name}"
+    assert name in _ICONS, f"unknown icon: {name}"
     return Markup('<span class="icon icon-{}" aria-hidden="true"></span>').format(name)
 
 

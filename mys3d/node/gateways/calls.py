@@ -1,6 +1,6 @@
 """What a node and its gateways say to each other.        Floor: composition root. Called by: both sides.
 
-Law: both run the same code (`runtime.software`), so nothing here has a format number.
+Invariant: both processes run the same version (`runtime.software`), so the messages need no format version.
 """
 
 from socket import socket
