@@ -109,6 +109,7 @@ def check_operation(node: AskedNode) -> None:
     """Health, metrics, and every call that only reads and needs no field."""
     assert node.is_ready()
     assert get(node.port + 1, "/metrics")[0] == get(node.port, "/minio/v2/metrics/cluster")[0] == 200
+    eventually(lambda: node.status()["health"] == "healthy", 60, "it has checked its copies", explain=node.log_tail)
     assert "healthy" in command(node, "status")[1]
     for call in CALLS.values():
         has_defaults = len(call.record.__struct_defaults__) == len(call.record.__struct_fields__)
