@@ -6,15 +6,14 @@ run with more tests gives those of each further test. CPU time includes all chil
 
 import argparse
 import os
-import resource
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from bench.start import command_cpu_seconds
 from tests.clients.cache import python_with
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -97,12 +96,8 @@ def measure(contender: Contender, project: Path, tests_count: int) -> tuple[floa
         "no_proxy": "127.0.0.1",
     }
     words = [contender.python, "-m", "pytest", "-q", "-p", contender.plugin, test]
-    before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
-    done = subprocess.run(words, cwd=project, env=environment, capture_output=True, text=True, check=False)
-    wall, after = time.monotonic() - began, resource.getrusage(resource.RUSAGE_CHILDREN)
-    if done.returncode != 0:
-        sys.exit(f"{contender.name} failed:\n{done.stdout}{done.stderr}")
-    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, wall
+    began = time.monotonic()
+    return command_cpu_seconds(words, environment, project), time.monotonic() - began
 
 
 def main() -> None:

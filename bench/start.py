@@ -16,6 +16,7 @@ processes that map them. MinIO takes part if it is on the PATH.
 import argparse
 import os
 import resource
+import shlex
 import shutil
 import signal
 import statistics
@@ -181,11 +182,13 @@ def cluster_rows(stores: Sequence[Store], seconds: float) -> Iterator[str]:
             yield f"| {store.name} | {', '.join(f'{percent:.2f}' for percent in percents)} |"
 
 
-def command_cpu_seconds(words: Sequence[str], environment: dict[str, str]) -> float:
-    """Run a command, and return the CPU time of it and its children. Raises CalledProcessError."""
+def command_cpu_seconds(words: Sequence[str | Path], environment: dict[str, str], cwd: Path | None = None) -> float:
+    """Run a command, and return the CPU time of it and its children. Exits with its output if it fails."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    subprocess.run(words, env=environment, check=True, stdout=subprocess.DEVNULL)
+    done = subprocess.run(words, cwd=cwd, env=environment, capture_output=True, text=True, check=False)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    if done.returncode != 0:
+        raise SystemExit(f"{shlex.join(map(str, words))} failed:\n{done.stdout}{done.stderr}")
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
