@@ -4,15 +4,17 @@ FROM python:3.14-slim-bookworm AS build
 WORKDIR /build
 RUN python -m venv /opt/mys3d
 COPY docker/requirements.lock ./
-RUN /opt/mys3d/bin/pip install --no-cache-dir --require-hashes -r requirements.lock
+RUN /opt/mys3d/bin/pip install --no-cache-dir --no-compile --require-hashes -r requirements.lock
 COPY pyproject.toml README.md LICENSE ./
 COPY mys3d ./mys3d
 COPY docs ./docs
-RUN /opt/mys3d/bin/pip install --no-cache-dir --no-deps --no-build-isolation .
+RUN /opt/mys3d/bin/pip install --no-cache-dir --no-compile --no-deps --no-build-isolation .
+# Bytecode normally depends on the modification time of its source, which Buildah rounds when it commits an image.
+RUN python -m compileall -q -f --invalidation-mode checked-hash /opt/mys3d/lib
 
 FROM python:3.14-slim-bookworm AS node
 # The base image has no bytecode for the standard library, and a node may not write it: each start and each command would
-# compile what it imports. pip has compiled the packages.
+# compile what it imports.
 RUN python -m compileall -q -x '/(site-packages|test|idlelib|tkinter|turtledemo)/' \
     "$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 # curl is for our health check, and for those of compose files.
