@@ -12,12 +12,13 @@ from __future__ import annotations  # pytest 6 does not export the types of its 
 
 import os
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Any, Final
 
 import pytest
 
-from .variables import VARIABLES, boto3_session, clear_s3fs_instances, swap_boto3_session
+from .store import Store
+from .variables import VARIABLES, boto3_session, clear_s3fs_instances, directing_clients, swap_boto3_session
 
 _SESSION: Final = "boto3.DEFAULT_SESSION"  # it caches credentials, so it is treated like the variables
 
@@ -36,17 +37,16 @@ def own_account() -> Iterator[None]:
         _before_own_accounts.pop()
 
 
-@contextmanager
-def keeping_settings(config: pytest.Config, directing: AbstractContextManager[None]) -> Iterator[None]:
-    """Enter `directing`, and keep the variables and boto3's default session as it sets them."""
-    with ExitStack() as stack:
-        # At its end, `directing` must not restore the account of a test that has requested us while it ran.
-        with _temporarily(_before_own_accounts[0]) if _before_own_accounts else nullcontext():
-            stack.enter_context(directing)
-            guard = _Guard()
-        config.pluginmanager.register(guard)
-        stack.callback(config.pluginmanager.unregister, guard)
-        yield
+def direct_clients_until_exit(config: pytest.Config, store: Store) -> None:
+    """Point the AWS SDKs at the store until pytest ends, since session fixtures that began before ours end after it."""
+    stack = ExitStack()
+    config.add_cleanup(stack.close)
+    # At the end, we must not restore the account of a test that has requested us while it ran.
+    with _temporarily(_before_own_accounts[0]) if _before_own_accounts else nullcontext():
+        stack.enter_context(directing_clients(store, stack.enter_context(pytest.MonkeyPatch.context())))
+        guard = _Guard()
+    config.pluginmanager.register(guard)
+    stack.callback(config.pluginmanager.unregister, guard)
 
 
 class _Guard:
@@ -86,7 +86,9 @@ class _Guard:
             request.addfinalizer(self._end_test)  # added last, so it runs before the fixture's own teardown
 
     def pytest_fixture_post_finalizer(self, fixturedef: pytest.FixtureDef[Any]) -> None:
-        self._of_fixtures.pop(fixturedef, None)
+        for name, value in self._of_fixtures.pop(fixturedef, {}).items():
+            if name in self._of_test and self._of_test[name] == value:  # the test's changes include its fixtures'
+                del self._of_test[name]
         self._restore()
 
     @contextmanager

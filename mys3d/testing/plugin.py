@@ -71,15 +71,14 @@ def mys3d_shared(request: pytest.FixtureRequest) -> Iterator[Account]:
     The variables stay set until the run ends. In a test that also has mys3d or mys3d_cluster, they point to that.
     """
     from .accounts import Key
-    from .guard import keeping_settings
+    from .guard import direct_clients_until_exit
 
     with (
         _without_traceback(),
         _store(request) as store,  # not that of `mys3d`, which is replaced when a test leaves a locked object
         _account(request, store, Key()) as created,
-        pytest.MonkeyPatch.context() as monkeypatch,
-        keeping_settings(request.config, directing_clients(created, monkeypatch)),
     ):
+        direct_clients_until_exit(request.config, created)
         yield created
 
 

@@ -94,10 +94,28 @@ def late(request):
 
 def test_requested_inside_a_patch(late): check(late)
 """,
+    "test_d": """
+import pytest
+from conftest import check
+
+@pytest.fixture(scope="session")
+def ends_last():
+    accounts = []
+    yield accounts
+    check(accounts[0])
+
+@pytest.fixture
+def seed(mys3d_shared):
+    yield
+    check(mys3d_shared)
+
+def test_a_session_fixture_began_earlier(ends_last, mys3d_shared): ends_last.append(mys3d_shared)
+def test_monkeypatch_outlives_an_account_of_the_test(monkeypatch, seed, mys3d): pass
+""",
 }
 
 
-@pytest.mark.parametrize("modules", ["a", "ab", "c"])
+@pytest.mark.parametrize("modules", ["a", "ab", "c", "d"])
 def test_an_earlier_patch_that_ends_does_not_bring_back_the_real_account(tmp_path: Path, endpoint, modules) -> None:
     for name, text in RESTORING.items():
         (tmp_path / f"{name}.py").write_text(text)

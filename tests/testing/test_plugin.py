@@ -96,15 +96,14 @@ def test_the_data_is_still_there(data, mys3d_shared):
 """
 
 LATE = """
-import os, boto3, pytest
+import atexit, os, boto3, pytest
 
 def names():
     return [bucket["Name"] for bucket in boto3.client("s3").list_buckets()["Buckets"]]
 
-@pytest.fixture(scope="session", autouse=True)
-def earliest():
-    yield
-    assert (os.environ["AWS_ACCESS_KEY_ID"], os.environ.get("AWS_ENDPOINT_URL")) == ("REAL", None)
+@atexit.register
+def after_pytest():
+    print("in the end:", os.environ["AWS_ACCESS_KEY_ID"], os.environ.get("AWS_ENDPOINT_URL"))
 
 @pytest.fixture(scope="session")
 def data(mys3d_shared):
@@ -206,7 +205,8 @@ def test_a_wrong_clock_at_a_teardown_fails_no_test_and_leaves_no_account(tmp_pat
 def test_shared_data_can_be_requested_inside_a_test_with_an_account(tmp_path: Path, endpoint, has_begun) -> None:
     (tmp_path / "test_late.py").write_text(LATE)
     options = [] if has_begun else ["--deselect=test_late.py::test_begin"]
-    run_pytest(tmp_path, f"--mys3d-endpoint={endpoint}", *options, AWS_ACCESS_KEY_ID="REAL")
+    report = run_pytest(tmp_path, f"--mys3d-endpoint={endpoint}", *options, AWS_ACCESS_KEY_ID="REAL")
+    assert report.endswith("in the end: REAL None\n")
 
 
 @pytest.mark.parametrize(("fixture", "can_attach"), [("mys3d", True), ("mys3d_cluster", False)])
