@@ -12,8 +12,10 @@ from __future__ import annotations  # pytest 6 does not export the types of its 
 
 import os
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext
+from functools import partial
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 import pytest
 
@@ -21,9 +23,11 @@ from .store import Store
 from .variables import VARIABLES, boto3_session, clear_s3fs_instances, directing_clients, swap_boto3_session
 
 _SESSION: Final = "boto3.DEFAULT_SESSION"  # it caches credentials, so it is treated like the variables
+_GUARD_NAME: Final = "mys3d-guard"
 
 _Settings = dict[str, Any]  # None: not set
 
+_before_fixtures: Final[WeakKeyDictionary[pytest.Config, _Settings]] = WeakKeyDictionary()
 _before_own_accounts: Final[list[_Settings]] = []  # one for each account of the running test, oldest first
 
 
@@ -37,16 +41,26 @@ def own_account() -> Iterator[None]:
         _before_own_accounts.pop()
 
 
+def remember_settings(config: pytest.Config) -> None:
+    """Note the settings before the first fixture. They are restored when a run that used `mys3d_shared` ends."""
+    _before_fixtures[config] = _read()
+
+
 def direct_clients_until_exit(config: pytest.Config, store: Store) -> None:
     """Point the AWS SDKs at the store until pytest ends, since session fixtures that began before ours end after it."""
-    stack = ExitStack()
-    config.add_cleanup(stack.close)
-    # At the end, we must not restore the account of a test that has requested us while it ran.
-    with _temporarily(_before_own_accounts[0]) if _before_own_accounts else nullcontext():
-        stack.enter_context(directing_clients(store, stack.enter_context(pytest.MonkeyPatch.context())))
+    guard = config.pluginmanager.get_plugin(_GUARD_NAME)  # pytest may set a session fixture up several times
+    if not isinstance(guard, _Guard):
         guard = _Guard()
-    config.pluginmanager.register(guard)
-    stack.callback(config.pluginmanager.unregister, guard)
+        config.pluginmanager.register(guard, _GUARD_NAME)
+        config.add_cleanup(clear_s3fs_instances)
+        config.add_cleanup(partial(_write, _before_fixtures[config]))
+    with (
+        _temporarily(_before_own_accounts[0]) if _before_own_accounts else nullcontext(),
+        pytest.MonkeyPatch.context() as monkeypatch,
+        directing_clients(store, monkeypatch),
+    ):
+        settings = _read()
+    guard.keep(settings)
 
 
 class _Guard:
@@ -57,6 +71,10 @@ class _Guard:
         self._of_fixtures: dict[pytest.FixtureDef[Any], _Settings] = {}  # of those that have not ended, oldest first
         self._of_test: _Settings = {}
         self._recordings_count = 0
+
+    def keep(self, settings: _Settings) -> None:
+        self._ours = settings
+        self._restore()
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
     def pytest_runtest_setup(self) -> Iterator[None]:

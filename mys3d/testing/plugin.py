@@ -17,6 +17,7 @@ import pytest
 
 from .errors import StoreError
 from .free_ports import HOST
+from .guard import direct_clients_until_exit, own_account, remember_settings
 from .program import Program, find_program
 from .server import Server
 from .store import ROOT_KEY, Account, single_node
@@ -46,6 +47,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         parser.addini(f"mys3d_{name}", meaning)
 
 
+def pytest_collection_finish(session: pytest.Session) -> None:
+    remember_settings(session.config)
+
+
 @pytest.fixture(name="mys3d")
 def account(
     request: pytest.FixtureRequest, _mys3d_store: Server | AttachedStore, monkeypatch: pytest.MonkeyPatch
@@ -71,7 +76,6 @@ def mys3d_shared(request: pytest.FixtureRequest) -> Iterator[Account]:
     The variables stay set until the run ends. In a test that also has mys3d or mys3d_cluster, they point to that.
     """
     from .accounts import Key
-    from .guard import direct_clients_until_exit
 
     with (
         _without_traceback(),
@@ -146,8 +150,6 @@ def _account(
 
 @contextmanager
 def _for_test(store: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    from .guard import own_account
-
     with own_account(), directing_clients(store, monkeypatch):
         yield
 

@@ -112,10 +112,23 @@ def seed(mys3d_shared):
 def test_a_session_fixture_began_earlier(ends_last, mys3d_shared): ends_last.append(mys3d_shared)
 def test_monkeypatch_outlives_an_account_of_the_test(monkeypatch, seed, mys3d): pass
 """,
+    "test_e": """
+import pytest
+from conftest import check
+
+@pytest.mark.parametrize("mys3d_shared", [1, 2], indirect=True)
+def test_set_up_again(mys3d_shared): check(mys3d_shared)
+
+def test_set_up_again_inside_a_test(mys3d, request):
+    request.getfixturevalue("mys3d_shared")
+    check(mys3d)
+
+def test_afterwards(mys3d_shared): check(mys3d_shared)
+""",
 }
 
 
-@pytest.mark.parametrize("modules", ["a", "ab", "c", "d"])
+@pytest.mark.parametrize("modules", ["a", "ab", "c", "d", "e"])
 def test_an_earlier_patch_that_ends_does_not_bring_back_the_real_account(tmp_path: Path, endpoint, modules) -> None:
     for name, text in RESTORING.items():
         (tmp_path / f"{name}.py").write_text(text)

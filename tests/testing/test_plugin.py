@@ -44,7 +44,7 @@ import sys
 
 def test_nothing_is_loaded():
     ours = {name for name in sys.modules if name.startswith("mys3d")}
-    names = ("errors", "free_ports", "plugin", "program", "server", "store", "variables")
+    names = ("errors", "free_ports", "guard", "plugin", "program", "server", "store", "variables")
     assert ours == {"mys3d", "mys3d.testing", *(f"mys3d.testing.{name}" for name in names)}
     assert not {"trio", "msgspec", "click", "botocore"} & set(sys.modules)
 """
@@ -100,6 +100,12 @@ import atexit, os, boto3, pytest
 
 def names():
     return [bucket["Name"] for bucket in boto3.client("s3").list_buckets()["Buckets"]]
+
+@pytest.fixture(scope="session", autouse=True)
+def earliest():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("AWS_ACCESS_KEY_ID", "of-the-session")
+        yield
 
 @atexit.register
 def after_pytest():
