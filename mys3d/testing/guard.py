@@ -73,7 +73,10 @@ class _Guard:
         self._recordings_count = 0
 
     def keep(self, settings: _Settings) -> None:
+        """Put these settings in force. Whatever has begun before them is an earlier fixture or test from now on."""
         self._ours = settings
+        for changes in (self._of_test, *self._of_fixtures.values()):
+            changes.clear()
         self._restore()
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)

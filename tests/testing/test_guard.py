@@ -113,11 +113,17 @@ def test_a_session_fixture_began_earlier(ends_last, mys3d_shared): ends_last.app
 def test_monkeypatch_outlives_an_account_of_the_test(monkeypatch, seed, mys3d): pass
 """,
     "test_e": """
-import pytest
+import os, pytest
 from conftest import check
 
+@pytest.fixture(scope="session")
+def real():
+    os.environ["AWS_ACCESS_KEY_ID"] = "REAL"
+
 @pytest.mark.parametrize("mys3d_shared", [1, 2], indirect=True)
-def test_set_up_again(mys3d_shared): check(mys3d_shared)
+def test_set_up_again(mys3d_shared, request):
+    check(mys3d_shared)
+    request.getfixturevalue("real")
 
 def test_set_up_again_inside_a_test(mys3d, request):
     request.getfixturevalue("mys3d_shared")
