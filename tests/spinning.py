@@ -5,7 +5,7 @@ from pathlib import Path
 
 import trio
 
-from mys3d.filesystem.spindles import Spindles
+from mys3d.disks.spindles import Spindles
 from mys3d.runtime.spin_ups import Rotation, spin_ups
 
 

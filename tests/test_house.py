@@ -20,7 +20,7 @@ STORING += ("AppendObject",)
 DELETING = ("DeleteObject", "DeleteObjects", "MarkReplica")
 ONE_FORM = re.compile(r"Form\.(?:COPIES|SHARDS)|(?<!class )\b(?:CodedBlob|ReplicatedBlob|ShardScheme|shard_scheme)\b")
 HIDES_ERRORS = re.compile(r"\.(?:exists|is_dir|is_file)\(\)|\.r?glob\(")
-KEEPING_FILES = ("audit", "backup", "blobs", "config", "consensus", "filesystem", "node", "peers")
+KEEPING_FILES = ("audit", "backup", "blobs", "config", "consensus", "disks", "filesystem", "node", "peers")
 # What these do not find is neither deleted nor replaced.
 MAY_HIDE_ERRORS = {"mys3d/filesystem/manual.py", "mys3d/node/waking.py"}
 MAY_TELL_FORMS_APART = {

@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.backup.format import BACKUPS, COPIES, DAMAGED, HEAD, HELD, INDEX, LOCKS, PACKS, ROWS
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices, modes
+from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists, is_directory
 from mys3d.messages import Message
 

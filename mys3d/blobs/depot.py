@@ -29,10 +29,10 @@ from mys3d.blobs.record import Key, RecordHeader, is_shard
 from mys3d.blobs.space import Space
 from mys3d.blobs.verify import END, Bad, Step, verify_step
 from mys3d.blobs.volume import DiskCalls
+from mys3d.disks import devices
+from mys3d.disks.spindles import Spindles
+from mys3d.disks.stalls import CallTimer
 from mys3d.errors import Damaged, Unavailable, message_of
-from mys3d.filesystem import devices
-from mys3d.filesystem.spindles import Spindles
-from mys3d.filesystem.stalls import CallTimer
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef

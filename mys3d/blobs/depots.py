@@ -29,10 +29,10 @@ from mys3d.blobs.roster import Absent, Roster
 from mys3d.blobs.space import Space
 from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
+from mys3d.disks import devices
+from mys3d.disks.spindles import Spindles
 from mys3d.errors import Unavailable, message_of
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import Files
-from mys3d.filesystem.spindles import Spindles
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.blobs import identity
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.filesystem.durable import exists, write_aside
 
 MARKER: Final = ".whole-drive"

@@ -21,8 +21,8 @@ from mys3d.blobs.reader import Part, Reader
 from mys3d.blobs.record import Key, Malformed
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.volume import DiskCalls, Volume, open_volume, path_of
+from mys3d.disks.stalls import CallTimer
 from mys3d.errors import Damaged
-from mys3d.filesystem.stalls import CallTimer
 from mys3d.model.digest import Digest
 from mys3d.ports import Bytes
 

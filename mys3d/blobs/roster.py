@@ -17,9 +17,9 @@ from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.blobs.volume import list_volumes
 from mys3d.config import BlobsFolder
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
-from mys3d.filesystem.durable import Files, exists
+from mys3d.filesystem.durable import Files, exists, nearest_existing
 from mys3d.messages import Message
 from mys3d.runtime.decoding import decode_json
 
@@ -228,7 +228,7 @@ def _is_wiped(folder: Path, data: Path) -> bool:
     """True if it vanished from the data directory, and not with a disk that was mounted in there. Raises OSError."""
     if not folder.is_relative_to(data) or exists(folder) or devices.missing_mount(folder) is not None:
         return False
-    around = devices.nearest_existing(folder)
+    around = nearest_existing(folder)
     return not around.parent.is_relative_to(data) or bool(os.listdir(around))
 
 

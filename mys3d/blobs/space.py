@@ -12,7 +12,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from mys3d import limits
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.filesystem.durable import exists
 
 

@@ -34,10 +34,10 @@ from mys3d.blobs.tiers import Tiers
 from mys3d.blobs.volume import DiskCalls
 from mys3d.blobs.writer import Job, Writer
 from mys3d.config import BlobsFolder
+from mys3d.disks import devices
+from mys3d.disks.spindles import Spindles
 from mys3d.errors import Damaged, Unavailable
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import Files
-from mys3d.filesystem.spindles import Spindles
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState

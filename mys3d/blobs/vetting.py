@@ -15,9 +15,10 @@ from mys3d.blobs.depots import Depots
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.roster import BLOBS, is_same_place
 from mys3d.blobs.volume import list_volumes
+from mys3d.disks import devices
 from mys3d.errors import Reason, Rejected
-from mys3d.filesystem import devices, modes
-from mys3d.filesystem.durable import exists, is_directory
+from mys3d.filesystem import modes
+from mys3d.filesystem.durable import exists, is_directory, nearest_existing
 from mys3d.messages import Message, Remedy
 from mys3d.ports import NewDisk
 
@@ -52,7 +53,7 @@ def refuse_unwritable(folder: Path) -> None:
 def _examine(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
     folder = _folder_at(depots, given, replaced)
     _refuse_overlap(depots, folder, replaced)
-    disk, space = depots.hardware.disk_of(folder), depots.world.space(devices.nearest_existing(folder))
+    disk, space = depots.hardware.disk_of(folder), depots.world.space(nearest_existing(folder))
     room_bytes, disk_class = max(0, space.disk_room_bytes), depots.hardware.class_of(folder)
     new = NewDisk(str(folder), disk, space.device, space.size_bytes, room_bytes, disk_class=disk_class)
     found = _directory_in(depots, folder, replaced)

@@ -16,7 +16,7 @@ import msgspec
 from mys3d import limits
 from mys3d.config.cluster_settings import WINDOW, ClusterSetting, fault_of
 from mys3d.config.maintenance_window import window_mistake
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 
 Reader = Callable[[object, bool], Any]  # (value, strict): strict is True for typed sources, False for plain text
 

@@ -1,1 +1,1 @@
-"""Disks, mounts and files, as the operating system shows them."""
+"""Files: their durability, permissions and formats."""

@@ -100,6 +100,11 @@ def exists(path: Path) -> bool:
     return _mode_of(path) is not None
 
 
+def nearest_existing(path: Path) -> Path:
+    """`path`, or else the directory in which it would be created. Raises OSError."""
+    return next(place for place in (path, *path.parents) if exists(place))
+
+
 def is_directory(path: Path) -> bool:
     """Raises OSError, as `exists`."""
     return stat.S_ISDIR(_mode_of(path) or 0)

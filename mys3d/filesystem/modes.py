@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from mys3d.filesystem.devices import nearest_existing
+from mys3d.filesystem.durable import nearest_existing
 from mys3d.messages import Message
 
 _OF_SYSTEM: Final = tuple(map(Path, ("/", "/home", "/root", "/mnt", "/media", "/srv", "/opt")))

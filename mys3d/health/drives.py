@@ -10,7 +10,7 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import DiskUsage, Mirrors
 

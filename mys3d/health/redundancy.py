@@ -5,7 +5,7 @@ Invariant: directories and mirrors on one disk count once, and a disk that is ou
 
 from collections.abc import Iterable
 
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.health.drives import drive_problems
 from mys3d.health.tolerance import Redundancy, disks_to_destroy
 from mys3d.ports import DirectoryUsage, NodeStatus

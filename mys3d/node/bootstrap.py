@@ -22,9 +22,9 @@ from mys3d.config import Credentials, NodeConfig, generate_credentials, read_cre
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.consensus.consensus import Consensus
+from mys3d.disks import devices
 from mys3d.duties.membership.key_rotation import write_down
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
-from mys3d.filesystem import devices
 from mys3d.messages import Message
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name

@@ -41,6 +41,7 @@ from mys3d.consensus.machine import MACHINE
 from mys3d.console.frame.parts import Parts as Console
 from mys3d.console.frame.reach import probe_routes
 from mys3d.console.routes import console_routes
+from mys3d.disks import devices
 from mys3d.duties.buckets.access_logs import AccessLogs
 from mys3d.duties.buckets.backups import ScheduledBackups
 from mys3d.duties.buckets.changed_keys import ChangedKeys
@@ -90,7 +91,6 @@ from mys3d.duties.service import Service, own_status
 from mys3d.duties.window import Timing, is_closed, must_wait, opened_at
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
-from mys3d.filesystem import devices
 from mys3d.health.recent_space import RecentSpace
 from mys3d.health.reports import collect_reports
 from mys3d.iam.front import serve

@@ -22,8 +22,8 @@ from mys3d.consensus.consensus import StoreAhead
 from mys3d.consensus.identity import JournalForgot, VoteRenounced
 from mys3d.consensus.segments import JournalDamaged, JournalForeign
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.node.identity import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging

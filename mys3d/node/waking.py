@@ -17,7 +17,7 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.filesystem.spindles import Spindles
+from mys3d.disks.spindles import Spindles
 from mys3d.runtime.spin_ups import Rotation, spin_ups
 from mys3d.runtime.ticks import next_tick, until_tick
 

@@ -8,8 +8,8 @@ import pytest
 
 from mys3d.backup.directories import accept, check, why_denied
 from mys3d.backup.format import HEAD
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.messages.adapter import recognize
 
 

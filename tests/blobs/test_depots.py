@@ -13,10 +13,10 @@ from structlog.testing import capture_logs
 from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.blobs.space import reserve_bytes
+from mys3d.disks import devices
+from mys3d.disks.spindles import Spindles
 from mys3d.duties.free_space import room_bytes
 from mys3d.errors import Damaged, Unavailable
-from mys3d.filesystem import devices
-from mys3d.filesystem.spindles import Spindles
 from mys3d.limits import MIB
 from tests.blobs.machine import Machine, name_of, take_offline, until
 

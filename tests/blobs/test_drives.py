@@ -6,7 +6,8 @@ import pytest
 
 from mys3d.blobs.drives import MARKER
 from mys3d.blobs.store import BlobStore, Folder
-from mys3d.filesystem import devices, durable
+from mys3d.disks import devices
+from mys3d.filesystem import durable
 
 NAMESPACES = ("nvme0n1", "nvme0n2")
 

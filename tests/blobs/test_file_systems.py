@@ -15,7 +15,7 @@ from mys3d import limits
 from mys3d.blobs.file_systems import Holes, direct_block_bytes_at, holes_at
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.limits import KIB
 from mys3d.model.digest import digest_of
 from mys3d.model.names import GcEpoch

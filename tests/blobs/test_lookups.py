@@ -12,7 +12,7 @@ from mys3d.blobs.depot import Depot
 from mys3d.blobs.index import shared_cache
 from mys3d.blobs.outside import OutsideReader
 from mys3d.blobs.reader import Reader
-from mys3d.filesystem.spindles import Spindles
+from mys3d.disks.spindles import Spindles
 from mys3d.model.body import BlobRange, BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.runtime.caches import index_cache_bytes

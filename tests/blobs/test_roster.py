@@ -9,8 +9,8 @@ import pytest
 from mys3d.blobs.identity import claim
 from mys3d.blobs.roster import NAME, Absent, Roster, folders_of
 from mys3d.config import BlobsFolder
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import Folder
 
 

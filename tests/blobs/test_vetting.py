@@ -45,7 +45,7 @@ async def test_what_belongs_to_others_is_refused_even_if_the_operator_insists(ma
 async def test_a_likely_mistake_is_refused_unless_the_operator_insists(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("mys3d.filesystem.devices.mount_of", lambda _: Path("/"))
+    monkeypatch.setattr("mys3d.disks.devices.mount_of", lambda _: Path("/"))
     async with machine.started("ab") as blobs:
         machine.folder("c").mkdir(parents=True)
         claim(machine.folder("c"), CLUSTER).release()

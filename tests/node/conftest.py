@@ -7,7 +7,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.config import Address, BlobsFolder, NodeConfig
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.node import running
 from mys3d.node.life import Node
 from tests.free_ports import free_port_run

@@ -19,8 +19,8 @@ from mys3d.auth.vault import Vault
 from mys3d.config import BlobsFolder, Credentials, NodeConfig, read_credentials, write_credentials
 from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.config.remembered import REMEMBERED_NAME
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId
 from mys3d.node.bootstrap import (

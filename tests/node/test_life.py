@@ -9,8 +9,8 @@ import trio
 from mys3d.admin.topology.greeting import greeting
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
+from mys3d.disks import devices
 from mys3d.engine.budget import BufferBudget
-from mys3d.filesystem import devices
 from mys3d.model.audit import Question
 from mys3d.model.names import NodeId
 from mys3d.model.schedules import Result, Schedule, Task

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from mys3d.filesystem.devices import mount_of
+from mys3d.disks.devices import mount_of
 from mys3d.node.machine_notes import FORMAT, Note
 from mys3d.node.ownership.local_nodes import existing_nodes
 

@@ -26,9 +26,9 @@ from mys3d.config.sources import NODE_FILE
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.store_faults import StoreStuck
+from mys3d.disks import devices
 from mys3d.duties.monitoring.request_history import History
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.node.files import CHARTS_FILE
 from mys3d.node.life import RunningNode
 from mys3d.node.offline.joining import join_cluster

@@ -11,7 +11,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.blobs import vetting
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.model.audit import Question
 from mys3d.node.mirrors import audit_move, placing
 from mys3d.registry import queries

@@ -39,7 +39,7 @@ from mys3d.consensus.mirrors.journal import MirroredJournal
 from mys3d.consensus.mirrors.threads import Worker
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
-from mys3d.filesystem import devices, spindles
+from mys3d.disks import devices, spindles
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.node import life, running

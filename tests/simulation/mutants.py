@@ -26,6 +26,7 @@ from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.mirrors.mirror_list import MirrorList
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.raft import Raft
+from mys3d.disks import devices
 from mys3d.duties.erasure import converter
 from mys3d.duties.erasure.converter import Batch, Converter
 from mys3d.duties.gc import candidates, collector, snapshot_sweeping, surplus
@@ -38,7 +39,6 @@ from mys3d.engine import intake, replicate
 from mys3d.engine.chain import Transfer
 from mys3d.engine.scheme import CopyScheme
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.health import reports, tolerance
 from mys3d.health.reports import Reports
 from mys3d.model.body import BlobRef

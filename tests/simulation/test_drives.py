@@ -12,7 +12,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d.filesystem import devices, durable
+from mys3d.disks import devices
+from mys3d.filesystem import durable
 from tests.simulation import parking
 from tests.simulation.drives import LIST_AREA, Drive, Failure, SystemDisk
 from tests.simulation.files import PowerCut

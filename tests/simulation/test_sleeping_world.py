@@ -7,11 +7,11 @@ from unittest.mock import patch
 import pytest
 
 from mys3d.blobs.depot import Depot
+from mys3d.disks.spindles import Spindle
 from mys3d.duties.gc import collector
 from mys3d.duties.repair.disk_copies import DiskCopying
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.window import Timing
-from mys3d.filesystem.spindles import Spindle
 from tests.simulation.run import simulate
 
 SECONDS = 4.0

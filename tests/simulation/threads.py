@@ -228,7 +228,7 @@ class _Event:
 
 
 class WakingThreading(SimulatedThreading):
-    """Module `threading` in `filesystem.spindles`, which starts threads of its own."""
+    """Module `threading` in `disks.spindles`, which starts threads of its own."""
 
     Event = _Event
 

@@ -35,11 +35,12 @@ from mys3d.admin.topology.replanning import (
 )
 from mys3d.admin.topology.survive import advice_on_disks
 from mys3d.config.sources import BESIDE_MINIO
+from mys3d.disks import devices
 from mys3d.duties.membership.layouts import gains_of
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
-from mys3d.filesystem import devices, modes
+from mys3d.filesystem import modes
 from mys3d.health.disks import disk_states
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, collect_reports, tolerance_of

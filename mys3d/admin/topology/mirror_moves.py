@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from mys3d.admin.calls import StoragePlan
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.health.reports import Reports
 from mys3d.health.space import staying_of
 from mys3d.messages import Message

@@ -21,8 +21,7 @@ import msgspec
 from mys3d import limits
 from mys3d.backup.export.names import NAME_BYTES_MAX, PATH_BYTES_MAX, Rules
 from mys3d.backup.export.records import Record
-from mys3d.filesystem.devices import nearest_existing
-from mys3d.filesystem.durable import is_file, list_matching, sync_ancestors, sync_file
+from mys3d.filesystem.durable import is_file, list_matching, nearest_existing, sync_ancestors, sync_file
 from mys3d.node.mirrors.locks import NO_LOCKS
 
 STATE: Final = "_mys3d-export"  # no bucket's name begins with an underscore

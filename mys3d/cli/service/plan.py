@@ -25,7 +25,7 @@ from mys3d.config import Address, NodeConfig
 from mys3d.config.portable import BY_NAME, is_secret, toml_value
 from mys3d.config.sources import DOTENV_NAME, TOML_NAME, read_text
 from mys3d.config.variables import ENV_FILE, read_variables
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.node.identity import belongings
 
 _MINIO: Final = "minio.service"

@@ -26,9 +26,9 @@ from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, is_fa
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.disks.devices import file_system_number, missing_mount, mount_of
 from mys3d.errors import Unavailable
-from mys3d.filesystem.devices import file_system_number, missing_mount, mount_of, nearest_existing
-from mys3d.filesystem.durable import exists, is_directory, sync_file, sync_folder, write_aside
+from mys3d.filesystem.durable import exists, is_directory, nearest_existing, sync_file, sync_folder, write_aside
 from mys3d.messages import Message
 from mys3d.model.digest import digest_of
 

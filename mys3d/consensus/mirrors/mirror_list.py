@@ -24,8 +24,8 @@ from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrors.threads import Results, Worker, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store_faults import StoreBusy, StoreDamaged, StoreOutOfFiles
+from mys3d.disks.spindles import Spindle, Spindles
 from mys3d.errors import Unavailable
-from mys3d.filesystem.spindles import Spindle, Spindles
 from mys3d.messages import Message
 from mys3d.registry.codec import RowDamaged
 

@@ -26,8 +26,8 @@ from mys3d.consensus.mirrors.threads import Results, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import spare_threads
 from mys3d.consensus.ticker import in_thread
+from mys3d.disks.spindles import Spindles
 from mys3d.errors import Unavailable, message_of
-from mys3d.filesystem.spindles import Spindles
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.runtime.ticks import next_tick

@@ -16,11 +16,11 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding
+from mys3d.disks import devices
 from mys3d.duties.duty import NEVER, Duty, is_in_charge
 from mys3d.duties.erasure.plan_steps import Decision, Hardware, Stock, decide
 from mys3d.duties.free_space import headrooms_on
 from mys3d.duties.membership.layouts import gains, next_homes, nodes_of
-from mys3d.filesystem import devices
 from mys3d.messages import Message
 from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import NodeId

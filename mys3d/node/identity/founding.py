@@ -14,9 +14,9 @@ from mys3d.auth.admission import Description
 from mys3d.blobs import roster
 from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
+from mys3d.disks.devices import file_system_number
 from mys3d.errors import Unavailable
-from mys3d.filesystem.devices import file_system_number, nearest_existing
-from mys3d.filesystem.durable import exists, require_mounted
+from mys3d.filesystem.durable import exists, nearest_existing, require_mounted
 from mys3d.messages import Message
 from mys3d.model.members import Addresses
 from mys3d.node.identity import belongings, known_directories

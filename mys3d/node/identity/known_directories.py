@@ -13,8 +13,8 @@ from mys3d import limits
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.config.sources import BESIDE_MINIO
+from mys3d.disks.devices import missing_mount, mount_of, vacated_mount
 from mys3d.errors import Unavailable
-from mys3d.filesystem.devices import missing_mount, mount_of, vacated_mount
 from mys3d.filesystem.durable import Folder, list_matching, write_aside
 from mys3d.messages import Message
 from mys3d.node.machine_notes import FORMAT, START_SUFFIX, Note, read_note, read_notes

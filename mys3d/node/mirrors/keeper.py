@@ -23,11 +23,11 @@ from mys3d.blobs.volume import SCARCE
 from mys3d.config.sources import IDENTITY_NAME, NODE_FILE
 from mys3d.consensus.mirrors.mirror_set import Place
 from mys3d.consensus.mirrors.snapshots import INSTALLING
+from mys3d.disks import devices
+from mys3d.disks.spindles import Spindles
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
 from mys3d.filesystem.own_files import own_in
-from mys3d.filesystem.spindles import Spindles
 from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once

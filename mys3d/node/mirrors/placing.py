@@ -21,10 +21,10 @@ from mys3d.audit.log import AuditLog
 from mys3d.blobs.identity import is_there
 from mys3d.config.cluster_settings import DiskTiering
 from mys3d.consensus.mirrors.mirror_set import MirrorSet
+from mys3d.disks import devices
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.window import is_closed
 from mys3d.errors import Unavailable, message_of
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import sync_folder
 from mys3d.messages import Message
 from mys3d.node.mirror_lists import finding

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.blobs.identity import STAMP_FILE
 from mys3d.blobs.roster import Roster
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message
 from mys3d.model.lineage import Mark

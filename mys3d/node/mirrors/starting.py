@@ -15,8 +15,8 @@ from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.config.remembered import read_remembered
 from mys3d.consensus.identity import JournalForgot
+from mys3d.disks import devices
 from mys3d.errors import Unavailable, Unproven
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import Folder, exists
 from mys3d.messages import Message
 from mys3d.node.identity import founding, rebirth

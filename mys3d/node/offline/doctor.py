@@ -24,8 +24,8 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.disks import devices
 from mys3d.errors import Unavailable, Unproven
-from mys3d.filesystem import devices
 from mys3d.filesystem.durable import Unsaved
 from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, Term

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from mys3d.config.sources import IDENTITY_NAME
-from mys3d.filesystem.devices import mount_of
+from mys3d.disks.devices import mount_of
 from mys3d.filesystem.durable import exists
 from mys3d.node.machine_notes import Note, read_notes
 from mys3d.node.mirror_lists import finding

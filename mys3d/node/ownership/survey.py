@@ -18,7 +18,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.blobs.roster import BLOBS, Roster
 from mys3d.config import BlobsFolder, NodeConfig
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.filesystem.durable import Files, exists
 from mys3d.node.machine_notes import read_notes
 from mys3d.node.mirror_lists import finding

@@ -13,10 +13,11 @@ from mys3d.admin import calls
 from mys3d.admin.handlers import handler_of
 from mys3d.admin.topology.capacity import Configured
 from mys3d.admin.topology.disk_changes import _known, add_disks, list_disks
+from mys3d.disks import devices
 from mys3d.duties.duty import run_duties
 from mys3d.duties.repair.disk_copies import DiskCopying
 from mys3d.errors import Reason, Rejected, S3Error
-from mys3d.filesystem import devices, modes
+from mys3d.filesystem import modes
 from mys3d.limits import MIB
 from mys3d.model.authors import Author
 from mys3d.ports import Mirror, Mirrors

@@ -10,8 +10,8 @@ import pytest
 
 from mys3d import limits
 from mys3d.consensus.disk import FileDisk
+from mys3d.disks.spindles import Spindle
 from mys3d.errors import Unavailable
-from mys3d.filesystem.spindles import Spindle
 from tests.consensus.mirrored import failing
 from tests.spinning import Bay
 

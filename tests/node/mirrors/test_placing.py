@@ -11,8 +11,8 @@ import trio
 from mys3d.blobs import identity
 from mys3d.consensus.mirrors.filling import Filling
 from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
+from mys3d.disks import devices
 from mys3d.errors import Rejected, Unavailable
-from mys3d.filesystem import devices
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.placing import Placing, Site, chosen

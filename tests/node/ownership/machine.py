@@ -20,8 +20,8 @@ from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Failure
 from mys3d.cli.run.start import _refuse_beginning
 from mys3d.config.minio_server import volumes
+from mys3d.disks import devices
 from mys3d.errors import Unavailable
-from mys3d.filesystem import devices
 from mys3d.node import running
 from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirrors import files, metadata, starting

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from mys3d.cli.configuration import config_of
-from mys3d.filesystem import devices
+from mys3d.disks import devices
 from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.offline import doctor
 from tests.node.ownership.machine import listing

@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d import limits
-from mys3d.filesystem.stalls import CallTimer
+from mys3d.disks.stalls import CallTimer
 
 
 def test_the_oldest_call_decides_whether_a_disk_is_stalled():

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from mys3d.filesystem.durable import exists, list_matching
+from mys3d.filesystem.durable import list_matching, nearest_existing
 
 MOUNTED: Final = Path("/proc/self/mountinfo")
 WANTED: Final = Path("/etc/fstab")
@@ -201,11 +201,6 @@ def is_private_tmp(point: Path, mounted: Path = MOUNTED) -> bool:
     """True for a mount point of systemd's PrivateTmp=, which is emptied when the service stops."""
     roots = [mount.root for mount in _mounts(mounted).values() if mount.point == point]
     return bool(roots) and any(part.startswith("systemd-private-") for part in roots[-1].parts)
-
-
-def nearest_existing(path: Path) -> Path:
-    """`path`, or else the directory in which it would be created. Raises OSError."""
-    return next(place for place in (path, *path.parents) if exists(place))
 
 
 def _file_system_of(path: Path, mounted: Path) -> tuple[str, _Mount | None]:

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final, TypeVar, TypeVarTuple, Unpack
 
 from mys3d import limits
-from mys3d.filesystem.stalls import CallTimer
+from mys3d.disks.stalls import CallTimer
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from mys3d.filesystem import devices
-from mys3d.filesystem.devices import (
+from mys3d.disks import devices
+from mys3d.disks.devices import (
     class_of,
     declared_disk_of,
     disk_of,
@@ -221,8 +221,8 @@ def test_a_system_without_tables_misses_nothing(tmp_path: Path) -> None:
     [("sda", True, "hdd"), ("nvme0n1", False, "ssd"), ("zfs-tank", False, ""), ("nfs-0:50", False, "")],
 )
 def test_the_class_of_a_disk_is_known_only_if_its_drives_are(monkeypatch, disk: str, rotates: bool, found: str) -> None:
-    monkeypatch.setattr("mys3d.filesystem.devices.disk_of", lambda _: disk)
-    monkeypatch.setattr("mys3d.filesystem.devices.is_rotational", lambda _: rotates)
+    monkeypatch.setattr("mys3d.disks.devices.disk_of", lambda _: disk)
+    monkeypatch.setattr("mys3d.disks.devices.is_rotational", lambda _: rotates)
     assert class_of(Path("/mnt/a/blobs"), [(Path("/mnt/b"), "hdd")]) == found
 
 

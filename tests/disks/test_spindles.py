@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
-from mys3d.filesystem.spindles import Spindles, touch_durably
+from mys3d.disks.spindles import Spindles, touch_durably
 from tests.spinning import Bay
 
 
