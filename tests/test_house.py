@@ -137,6 +137,16 @@ def test_packages_that_keep_files_never_take_an_error_for_a_missing_file() -> No
     assert names == MAY_HIDE_ERRORS, "use exists, is_directory, is_file or list_matching of filesystem.durable"
 
 
+def modules_outside_disks_with(pattern: str) -> set[str]:
+    outside = (module for module in modules() if not module.path.is_relative_to(PACKAGE / "disks"))
+    return {str(module) for module in outside if re.search(pattern, module.path.read_text())}
+
+
+def test_only_the_package_disks_decides_the_state_of_a_directory() -> None:
+    deciding = r"status\.(?:state|cause)\b[\w., ]* = |\.(?:offline|loss)\b[\w., ]* = |states import .*next_state"
+    assert modules_outside_disks_with(deciding) == set(), "report an event to the Status of the directory"
+
+
 def pages_for(module: Path) -> list[Path]:
     """Where the tests of a module may be."""
     folder = ROOT / "tests" / module.relative_to(PACKAGE).parent

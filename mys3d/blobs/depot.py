@@ -32,9 +32,9 @@ from mys3d.blobs.volume import DiskCalls
 from mys3d.disks import devices
 from mys3d.disks.spindles import Spindles
 from mys3d.disks.stalls import CallTimer
+from mys3d.disks.states import Event
 from mys3d.errors import Damaged, Unavailable, message_of
 from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
@@ -98,7 +98,7 @@ class Depot:
         self._freeing = trio.Lock()  # holes are punched, and volumes removed, in turn
         self._users_count = 0  # calls under way that a close has to wait for
         self._unused = trio.lowlevel.ParkingLot()
-        directory.on_offline = world.on_offline
+        directory.status.subscribe(lambda _: world.on_offline())
         self._committer.start()
 
     def is_busy(self) -> bool:
@@ -113,9 +113,10 @@ class Depot:
             while self.is_busy():
                 is_hung = self.offline is not None and self.is_stalled()
                 if is_hung or self._world.monotonic() - began >= limits.disk_hung_seconds:
-                    self.directory.stop_serving(str(Message("blobs.stalled")))
+                    self.directory.status.report(Event.CLOSED, Message("blobs.stalled"))
                     self._abandon_calls()
-                    log.error("blobs.left_open", folder=str(self.directory.folder), why=self.directory.failure)
+                    why = str(self.directory.status.cause)
+                    log.error("blobs.left_open", folder=str(self.directory.folder), why=why)
                     return False
                 with trio.move_on_after(limits.disk_idle_look_seconds):
                     await self._unused.park()
@@ -157,7 +158,7 @@ class Depot:
             self.is_probed = False
 
     @property
-    def offline(self) -> str | None:
+    def offline(self) -> Message | None:
         """Why it is out of service. None: it is in service."""
         return self.directory.offline
 
@@ -169,7 +170,7 @@ class Depot:
             place = self.directory.index.record_of(key)
             return place if place is not None and self.directory.index.is_held(key, place) else None
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             return None
 
     def row_of(self, key: Key) -> Place | None:
@@ -177,7 +178,7 @@ class Depot:
         try:
             return None if self._is_closed else self.directory.index.record_of(key)
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             return None
 
     def lookups_may_wait(self, keys: Sequence[Key]) -> bool:
@@ -204,7 +205,7 @@ class Depot:
             if index.has_shards:
                 return await self._scan(partial(index.shards_of, digests), self.patience_seconds())
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
         except Unavailable:
             if self.directory.offline is None:
                 raise
@@ -216,7 +217,7 @@ class Depot:
         try:
             places = self.directory.index.records_of(digests)
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             return []
         return [Digest(key) for key, place in places.items() if place and self.directory.index.is_held(key, place)]
 
@@ -226,7 +227,7 @@ class Depot:
         try:
             return self.directory.index.stored(partition, first, last)
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             return []
 
     async def held_of(self, first: Digest, last: Digest) -> set[Digest]:
@@ -236,7 +237,7 @@ class Depot:
         try:
             return await self._scan(lambda: set(self.directory.index.between(first, last)))
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
         except Unavailable:
             if self.directory.offline is None:
                 raise
@@ -248,7 +249,7 @@ class Depot:
         try:
             return await self._scan(lambda: list(rows))
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             raise
 
     async def _scan(self, read: Callable[[], T], seconds: float = math.inf) -> T:
@@ -413,7 +414,7 @@ class Depot:
         except NoRoom:  # it stays held until a later attempt
             return False
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             return False
         return is_held
 
@@ -433,13 +434,13 @@ class Depot:
                     pass
                 blocker = await self._in_thread(compaction.blocker, directory, self._present(goal), last)
         except IndexLost as error:
-            directory.lose_index(error)
+            directory.report_index(error)
         except Unavailable as error:  # no space, or offline: a later call tries again
             log.info("blobs.not_compacted", folder=str(directory.folder), why=str(error))
             blocker = message_of(error)
         finally:
             directory.copied_bytes = 0
-        return recognize(directory.offline) if directory.offline else blocker
+        return directory.offline or blocker
 
     def _present(self, goal: Goal | None) -> Goal:
         return goal or compaction.background_goal(self.directory.space())
@@ -538,7 +539,7 @@ class Depot:
                 if self.directory.offline is None and self.directory.has_space_to_free():
                     await self._in_thread(self.directory.punch_dead)
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
         except Unavailable as error:  # no space or no file descriptor: a later call, or compaction
             log.warning("blobs.not_reclaimed", folder=str(self.directory.folder), why=str(error))
 
@@ -548,7 +549,7 @@ class Depot:
             step = await self._in_thread(verify_step, self.directory, self._reader, volume, offset, bytes_max, until)
             step.bad = [bad for bad in step.bad if self.quarantine(bad)]
         except IndexLost as error:
-            self.directory.lose_index(error)
+            self.directory.report_index(error)
             return Step()
         except Unavailable:  # closed, failed, or its files cannot be opened now
             await trio.sleep(limits.reclaim_seconds)

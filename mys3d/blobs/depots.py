@@ -31,6 +31,8 @@ from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
 from mys3d.disks import devices
 from mys3d.disks.spindles import Spindles
+from mys3d.disks.states import AWAITED, RETRIED, Event, State
+from mys3d.disks.status import Outages
 from mys3d.errors import Unavailable, message_of
 from mys3d.filesystem.durable import Files
 from mys3d.messages import Message
@@ -49,8 +51,8 @@ log = structlog.get_logger("mys3d.blobs")
 class Owner(Protocol):
     """The node, which knows more about a directory than its id. All methods wait for the disk."""
 
-    def objection(self, folder: Path) -> str:
-        """Why the directory must not be opened. Empty: it may be. Raises OSError."""
+    def objection(self, folder: Path) -> Message | None:
+        """Why the directory must not be opened. None: it may be. Raises OSError."""
         ...
 
     def has_unknown_writes(self, folder: Path) -> bool:
@@ -132,10 +134,9 @@ class Depots:
     ) -> None:
         self.owner: Final = owner
         self.each: list[Depot] = []  # open, in service or not
-        self.absent: Final[dict[Path, DirectoryUsage]] = {}  # directories that are not open, and why
+        self.absent: Final = Outages()
         self.folders: Final[dict[Path, BlobsFolder]] = {}  # of both kinds
-        self.awaited: Final[set[Path]] = set()  # absent ones whose disks were not there at the start
-        self.returned: Final[set[Path]] = set()  # those of them that were taken back without an operator
+        self.returned: Final[set[Path]] = set()  # late ones that were taken back without an operator
         self.roster = Roster(None)
         self.hardware: Final = hardware
         self.copies_count, self.mirrors_count = copies_count, mirrors_count
@@ -161,7 +162,8 @@ class Depots:
         self._lineup = Lineup((), 0, 1, ())
         self._left_open: Final[list[Depot]] = []  # closed once their disks answer, so that these can be unmounted
         self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
-        self._waiting: Final[dict[Path, bytes]] = {}  # absent ones that are opened once file descriptors are free
+        self._expected: Final[dict[Path, bytes]] = {}  # the ids of absent ones whose opening was postponed
+        self._last_usages: Final[dict[Path, DirectoryUsage]] = {}  # of absent ones that were open
 
     async def open(
         self, configured: Sequence[BlobsFolder], files: Files | None, data: Path | None, *, keeps_left_out: bool
@@ -177,7 +179,8 @@ class Depots:
                 self.each.append(self._depot(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
             except (Absent, IndexLost, NoRoom) as error:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
-                self.miss(folder.path, str(error))
+                event = Event.OPEN_POSTPONED if folder.path in self._expected else Event.OPEN_FAILED
+                self.absent.report(folder.path, event, message_of(error))
         await trio.to_thread.run_sync(self._warn_of_system_disk)
         self._warn_of_additions(used)
         present = {depot.directory.folder: depot.id for depot in self.each}
@@ -187,9 +190,12 @@ class Depots:
             raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
         left = await trio.to_thread.run_sync(self.roster.folders, configured)
         for path in [path for path in self.absent if all(folder.path != path for folder in left)]:
-            del self.absent[path], self.folders[path]  # it was added at this path, and is configured at another now
+            self._end_absence(path)
+            del self.folders[path]  # it was added at this path, and is configured at another now
         known = self.roster.directories()
-        self.awaited.update(path for path in self.absent if path in known and found[path] != known[path])
+        for path, cause in self.absent.causes().items():
+            if path in known and found[path] != known[path]:
+                self.absent.report(path, Event.DISK_MISSING, cause)
         self.rearrange()
 
     def _read_roster(self, configured: Sequence[BlobsFolder], files: Files | None, keeps_left_out: bool) -> None:
@@ -240,12 +246,12 @@ class Depots:
             if expected is None:
                 raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
             if _is_lack_of_files(error):
-                self._waiting[path] = expected
+                self._expected[path] = expected
             raise Absent(Message("blobs.absent-unusable", cause=message_of(error))) from error
         except Unavailable as error:
             if expected is None or isinstance(error, InUse):
                 raise
-            raise Absent(str(error)) from error
+            raise Absent(message_of(error)) from error
 
     def open_directory(self, path: Path, expected: bytes | None) -> Opened:
         """Waits for the disk. Raises Unavailable, OSError."""
@@ -281,9 +287,7 @@ class Depots:
     def enter(self, folder: BlobsFolder, opened: Opened) -> None:
         """Take a directory into service while the others serve."""
         self.folders[folder.path] = folder
-        self._waiting.pop(folder.path, None)
-        self.awaited.discard(folder.path)
-        self.absent.pop(folder.path, None)
+        self._end_absence(folder.path)
         depot = self._depot(opened)
         names = devices.merged(each.own_disk for each in (*self.each, depot))
         is_harmless = not depot.directory.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
@@ -297,13 +301,13 @@ class Depots:
         self.rearrange(0 if is_harmless else limits.disk_copies_max)  # it may bring the only copy of a blob
         self._notify()
 
-    async def take_out(self, depot: Depot, why: str, *, is_leaving: bool = False) -> None:
-        """Close a directory. It is absent from then on, and reported as failed unless it `is_leaving`."""
-        depot.directory.stop_serving(why)
-        self.returned.discard(depot.directory.folder)
-        self.absent[depot.directory.folder] = replace(
-            _usage_of(depot), offline="" if is_leaving else why, is_leaving=is_leaving
-        )
+    async def take_out(self, depot: Depot, event: Event, cause: Message) -> None:
+        """Close a directory. It is absent from then on, in the state to which `event` leads."""
+        folder = depot.directory.folder
+        depot.directory.status.report(Event.CLOSED, cause)
+        self.returned.discard(folder)
+        self._last_usages[folder] = _usage_of(depot)
+        self.absent.report(folder, event, cause)
         self.each = [each for each in self.each if each is not depot]
         self.lineup()
         await self._close(depot)
@@ -314,19 +318,19 @@ class Depots:
 
     def drop(self, path: Path) -> None:
         """Forget an absent directory."""
-        del self.absent[path], self.folders[path]
-        self._waiting.pop(path, None)
-        self.awaited.discard(path)
+        self._end_absence(path)
+        del self.folders[path]
         self.rearrange()
 
-    def miss(self, folder: Path, why: str) -> None:
-        known = self.absent.get(folder) or DirectoryUsage(str(folder), 0, 0, 0, 0, False)
-        self.absent[folder] = replace(known, offline=why, is_leaving=False)
+    def _end_absence(self, path: Path) -> None:
+        self.absent.forget(path)
+        self._expected.pop(path, None)
+        self._last_usages.pop(path, None)
 
-    def refuse(self, folder: Path, why: str) -> None:
-        """An absent directory cannot be opened again."""
-        log.error("blobs.absent", folder=str(folder), why=why)
-        self.miss(folder, why)
+    def refuse(self, folder: Path, event: Event, error: Exception) -> None:
+        """Log and report that an absent directory cannot be opened again."""
+        log.error("blobs.absent", folder=str(folder), why=str(error))
+        self.absent.report(folder, event, message_of(error))
 
     def lineup(self) -> Lineup:
         """The directories in service now. One may fail in any thread: the listeners hear of it here at the latest."""
@@ -391,17 +395,19 @@ class Depots:
             sum(each.free_bytes for each in systems),
             sum(each.blobs_count for each in serving),
             disks_count([each for each in serving if each.is_writable]) >= lineup.copies_count,
-            (*found.values(), *(self._with_id(*each) for each in self.absent.items())),
+            (*found.values(), *(self._usage_of_absent(*each) for each in self.absent.causes().items())),
             lineup.copies_count,
             self.uses_tiers,
             self._entered_at,
         )
 
-    def _with_id(self, path: Path, absent: DirectoryUsage) -> DirectoryUsage:
-        """The roster knows which directory belongs at a path. It may be open at another one."""
-        known = self.roster.id_at(path)
-        name = absent.id if known is None else DirectoryId(known.hex())
-        return replace(absent, id=DirectoryId("") if any(depot.name == name for depot in self.each) else name)
+    def _usage_of_absent(self, path: Path, cause: Message) -> DirectoryUsage:
+        last = self._last_usages.get(path) or DirectoryUsage(str(path), 0, 0, 0, 0, False)
+        known = self.roster.id_at(path)  # which directory belongs there; it may be open at another path
+        name = last.id if known is None else DirectoryId(known.hex())
+        name = DirectoryId("") if any(depot.name == name for depot in self.each) else name
+        is_leaving = path in self.absent.in_state(State.RELEASED)
+        return replace(last, id=name, offline="" if is_leaving else str(cause), is_leaving=is_leaving)
 
     async def reopen_some(self) -> None:
         """Reopen the directories that this may repair."""
@@ -409,15 +415,16 @@ class Depots:
             with trio.CancelScope(shield=True):
                 for depot in self.each:
                     if self.may_revive(depot):
-                        self._revived.update([depot.id] if depot.directory.is_index_lost else [])
-                        await self.take_out(depot, str(Message("blobs.reopening")))
-                        self._waiting[depot.directory.folder] = depot.id
-                for path, expected in list(self._waiting.items()):
-                    await self.open_again(path, expected)
+                        self._revived.update([depot.id] if depot.directory.status.state is State.INDEX_LOST else [])
+                        self._expected[depot.directory.folder] = depot.id
+                        await self.take_out(depot, Event.OPEN_POSTPONED, Message("blobs.reopening"))
+                for path in self.absent.in_state(*RETRIED):
+                    await self.open_again(path, self._expected[path])
 
     def may_revive(self, depot: Depot) -> bool:
         """A broken index is rebuilt once; a second fault has other causes."""
-        return depot.directory.is_index_stuck or (depot.directory.is_index_lost and depot.id not in self._revived)
+        state = depot.directory.status.state
+        return state is State.INDEX_STUCK or (state is State.INDEX_LOST and depot.id not in self._revived)
 
     async def open_again(self, path: Path, expected: bytes) -> None:
         """While too many files are open, a later call tries again; any other error is final."""
@@ -425,13 +432,12 @@ class Depots:
             opened = await trio.to_thread.run_sync(self.open_directory, path, expected)
         except (Unavailable, OSError) as error:
             if _is_lack_of_files(error):
-                self.miss(path, str(error))
-                self._waiting[path] = expected
+                self._expected[path] = expected
+                self.absent.report(path, Event.OPEN_POSTPONED, message_of(error))
             else:
-                self.refuse(path, str(error))
-                self._waiting.pop(path, None)
+                self.refuse(path, Event.OPEN_FAILED, error)
             return
-        self.returned.update(self.awaited & {path})
+        self.returned.update({path}.intersection(self.absent.in_state(*AWAITED)))
         log.warning("blobs.revived", folder=str(path), blobs=opened[0].index.blobs_count)
         self.enter(self.folders[path], opened)
 
@@ -447,7 +453,7 @@ class Depots:
                     # Looks count as well as time: after a pause of this process, all calls have taken long.
                     is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
                     if is_watched and depot.is_hung():
-                        depot.directory.take_offline(str(Message("blobs.hung", seconds=limits.disk_hung_seconds)))
+                        depot.directory.report_fault(Message("blobs.hung", seconds=limits.disk_hung_seconds))
                 # An idle disk may hang just as well, so it has to show that it answers.
                 reads = any(depot.stalled_seconds() >= limits.disk_hung_seconds / 2 for depot in looks)
                 is_due = bool(looks) or trio.current_time() >= probe_at or not is_quiet()
@@ -493,7 +499,7 @@ class Depots:
         others = [other for other in self.lineup().serving if other is not depot]
         room_bytes = sum(other.room_bytes() for other in others)
         if disks_count(others) >= self.lineup().copies_count and room_bytes > depot.directory.index.held_bytes:
-            depot.directory.take_offline(str(Message("blobs.much-damage", count=limits.damages_per_minute_max)))
+            depot.directory.report_fault(Message("blobs.much-damage", count=limits.damages_per_minute_max))
 
     def _on_shard_loss(self, digest: Digest | None) -> None:
         for listener in self.on_shard_losses:
@@ -523,7 +529,7 @@ def _usage_of(depot: Depot) -> DirectoryUsage:
         free_bytes=space.free_bytes,
         blobs_count=0 if directory.offline is not None else directory.index.blobs_count,
         is_writable=directory.offline is None and space.has_room(record_bytes(limits.blob_bytes_max)),
-        offline=directory.failure,
+        offline=str(directory.status.cause or ""),
         damages_count=depot.damages_count,
         unreadable_volumes_count=directory.unreadable_count,
         spare_bytes=space.spare_bytes,
@@ -531,7 +537,7 @@ def _usage_of(depot: Depot) -> DirectoryUsage:
         reclaimable_bytes=0 if directory.offline is not None else directory.reclaimable_bytes,
         disk=depot.disk,
         is_leaving=depot.is_leaving and directory.offline is None,
-        errors_count=directory.errors_count,
+        errors_count=directory.status.errors_count,
         held_bytes=0 if directory.offline is not None else directory.index.held_bytes,
         id=depot.name,
         shards_count=0 if directory.offline is not None else directory.index.shards.held_count,

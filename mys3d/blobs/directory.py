@@ -31,6 +31,8 @@ from mys3d.blobs.scan import all_keys
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.space import Space, volume_bytes
 from mys3d.blobs.volume import UNSUPPORTED, DiskCalls, Volume
+from mys3d.disks.states import Event
+from mys3d.disks.status import Status
 from mys3d.errors import Unavailable, message_of
 from mys3d.filesystem.durable import exists, sync_folder
 from mys3d.messages import Message
@@ -74,13 +76,9 @@ class Directory:
         if expected is None:
             _create(folder)
         self.folder = folder
-        self.offline: str | None = None  # None: in service
-        self.failure = ""  # the reason within `offline`
-        self.errors_count = 0
+        self.status = Status()
+        self.status.subscribe(self._log_failure)
         self.last_room_bytes = 0  # for new blobs, when the last batch was written
-        self.is_index_lost = False  # True: it is offline because its index is broken
-        self.is_index_stuck = False  # True: it is offline until it is reopened; nothing is broken
-        self.on_offline: Callable[[], None] = _ignore  # called once, by any thread
         self._calls = calls
         self._space = space
         self._volumes = Shelf(volumes_open_max)
@@ -142,7 +140,7 @@ class Directory:
             return found
         except OSError as error:
             if error.errno not in volume.SCARCE:
-                self.take_offline(str(Message("blobs.opening-failed", number=number, error=str(error))))
+                self.report_fault(Message("blobs.opening-failed", number=number, error=str(error)))
             raise Unavailable(
                 Message("blobs.volume-unopened", number=number, path=self.folder, error=str(error))
             ) from error
@@ -183,7 +181,7 @@ class Directory:
             sync_folder(self.folder)
         except OSError as error:  # a power cut may bring a file back: no row names it then
             if error.errno not in (*volume.SCARCE, *volume.FULL):
-                self.take_offline(str(Message("blobs.removing-failed", error=str(error))))
+                self.report_fault(Message("blobs.removing-failed", error=str(error)))
             raise Unavailable(Message("blobs.volume-stays", path=self.folder, cause=message_of(error))) from error
         finally:
             self._volumes.close_retired()
@@ -195,7 +193,7 @@ class Directory:
     def _require_service(self) -> None:
         """Files are removed and opened by their paths, which may lead to another directory by now."""
         if not self.is_present():
-            raise Unavailable(str(self.offline))
+            raise Unavailable(self.offline)
 
     def _check_unused(self, numbers: Sequence[int]) -> None:
         """A large index is asked only for the records of a few volumes, unless some of their headers are unreadable."""
@@ -327,7 +325,7 @@ class Directory:
                         self._active.drop_tail()
                 raise failure from error
             except IndexLost as error:
-                self.lose_index(error)
+                self.report_index(error)
                 raise
 
     def _check_room(self, blobs: Sequence[NewBlob], *, are_new: bool) -> None:
@@ -377,7 +375,7 @@ class Directory:
         except OSError as error:
             if error.errno in volume.FULL:  # a hole splits an extent, which may need a block
                 raise Unavailable(Message("blobs.too-full-to-free", path=self.folder, error=str(error))) from error
-            self.take_offline(str(Message("blobs.punching-failed", error=str(error))))
+            self.report_fault(Message("blobs.punching-failed", error=str(error)))
         return count
 
     def _release_preallocated(self) -> None:
@@ -410,7 +408,7 @@ class Directory:
         try:
             set_aside_bytes = 0 if current is None else current.set_aside_bytes()
         except OSError as error:  # XFS that was shut down still reports its free space, but not the size of a file
-            self.take_offline(str(Message("blobs.size-unreadable", error=str(error))))
+            self.report_fault(Message("blobs.size-unreadable", error=str(error)))
             return Space(0, 0)
         return replace(found, free_bytes=found.free_bytes + set_aside_bytes, copied_bytes=self.copied_bytes)
 
@@ -418,7 +416,7 @@ class Directory:
         try:
             return self._space(self.folder)
         except OSError as error:
-            self.take_offline(str(Message("blobs.space-unreadable", error=str(error))))
+            self.report_fault(Message("blobs.space-unreadable", error=str(error)))
             return Space(0, 0)
 
     def probe(self, reads: bool = False) -> None:
@@ -435,14 +433,14 @@ class Directory:
                 os.pread(self.identity.lock_fd, 1, 0)
         except OSError as error:
             if error.errno not in (*volume.SCARCE, *volume.FULL, errno.EACCES, errno.EPERM):  # these prove nothing
-                self.take_offline(str(error))
+                self.report_fault(message_of(error))
 
     def is_present(self) -> bool:
         """False, and offline, if the directory was deleted or unmounted: its open files would still work."""
         try:
             self._check_present()
         except OSError as error:
-            self.take_offline(str(error))
+            self.report_fault(message_of(error))
         return self.offline is None
 
     def _check_present(self, *others: Path) -> None:
@@ -452,25 +450,23 @@ class Directory:
         for path in others:
             os.stat(path)
 
-    def take_offline(self, why: str) -> None:
-        """Count an error of the disk, and leave the service."""
-        self.errors_count += 1
-        if self.offline is None:
-            log.error("blobs.offline", folder=str(self.folder), why=why)
-            self.stop_serving(why)
+    @property
+    def offline(self) -> Message | None:
+        """Why it takes no more writes, with its path. None: it is in service."""
+        cause = self.status.cause
+        return None if cause is None else Message("blobs.offline", path=self.folder, cause=cause)
 
-    def stop_serving(self, why: str) -> None:
-        if self.offline is None:
-            self.failure = why
-            self.offline = str(Message("blobs.offline", path=self.folder, cause=why))
-            self.on_offline()
+    def report_fault(self, cause: Message) -> None:
+        self.status.report(Event.FAULT, cause)
 
-    def lose_index(self, error: IndexLost) -> None:
-        """Go offline until this directory is reopened. A broken index is rebuilt then."""
-        if self.offline is None:
-            self.is_index_stuck = isinstance(error, IndexStuck)
-            self.is_index_lost = not self.is_index_stuck
-            self.take_offline(str(Message("blobs.reopens-soon", cause=message_of(error))))
+    def report_index(self, error: IndexLost) -> None:
+        """Report an index that cannot be used until this directory is reopened."""
+        event = Event.INDEX_STUCK if isinstance(error, IndexStuck) else Event.INDEX_LOST
+        self.status.report(event, Message("blobs.reopens-soon", cause=message_of(error)))
+
+    def _log_failure(self, event: Event) -> None:
+        if event is not Event.CLOSED:
+            log.error("blobs.offline", folder=str(self.folder), why=str(self.status.cause))
 
     def close(self) -> None:
         """Close everything. Preallocated space is released, so that the next open has no tail to search."""
@@ -535,8 +531,7 @@ class Directory:
         tried again.
         """
         if error.errno not in (*volume.FULL, *volume.SCARCE):
-            self.is_index_lost = self.is_index_stuck = False  # now the disk is at fault, and reopening does not help
-            self.take_offline(str(error))
+            self.status.report(Event.IO_ERROR, message_of(error))
         what = "blobs.too-many-files" if error.errno in volume.SCARCE else "blobs.no-space"
         return Unavailable(self.offline or Message(what, path=self.folder, error=str(error)))
 
@@ -554,10 +549,6 @@ def _create(folder: Path) -> None:
     if not new and folder.stat().st_dev == folder.parent.stat().st_dev:  # an existing directory may lack an fsync
         with contextlib.suppress(PermissionError):  # the parent belongs to another account
             sync_folder(folder.parent)
-
-
-def _ignore() -> None:
-    """Do nothing: the default of `on_offline`."""
 
 
 def _encode(blob: NewBlob, offset: int, target: Volume) -> list[Buffer]:

@@ -23,6 +23,7 @@ from mys3d.blobs.rendezvous import disks_count
 from mys3d.blobs.vetting import refuse_unwritable, vet
 from mys3d.blobs.writer import Writer
 from mys3d.config import BlobsFolder
+from mys3d.disks.states import Event
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
@@ -238,11 +239,12 @@ class StoreDisks:
         """It is reported as leaving until its disk may be unmounted. What could not be read stays for a rescue."""
         depots, directory = self._depots, depot.directory
         has_remains = directory.unreadable_count > 0 or bool(directory.index.volumes)  # of quarantined records
-        await depots.take_out(depot, str(Message("blobs.removal-unfinished")), is_leaving=True)
+        unfinished = Message("blobs.removal-unfinished")
+        await depots.take_out(depot, Event.RELEASED, unfinished)
         try:
             await self._save(partial(depots.roster.change, removed=directory.folder))
         except Unavailable:
-            depots.miss(directory.folder, directory.failure)
+            depots.absent.report(directory.folder, Event.REFUSED, directory.status.cause or unfinished)
             raise
         if has_remains:
             log.warning("blobs.not_deleted", folder=str(directory.folder), why="it has damaged records or volumes")
@@ -260,8 +262,8 @@ class StoreDisks:
 
     async def _close_failed(self, folder: Path) -> None:
         for depot in self._depots.each:
-            if depot.directory.folder == folder:
-                await self._depots.take_out(depot, depot.directory.failure)
+            if depot.directory.folder == folder and (cause := depot.directory.status.cause):
+                await self._depots.take_out(depot, Event.CLOSED, cause)
 
     async def _save(self, change: Callable[[], None]) -> None:
         try:

@@ -12,6 +12,7 @@ import trio
 from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.blobs.depots import Depots
+from mys3d.disks.states import AWAITED, Event
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
 
@@ -19,14 +20,14 @@ from mys3d.messages import Message
 async def take_back_late_disks(depots: Depots) -> None:
     """Returns when no directory is awaited any more."""
     async with trio.open_nursery() as nursery:
-        for path in sorted(depots.awaited):
+        for path in sorted(depots.absent.in_state(*AWAITED)):
             nursery.start_soon(_await_disk, depots, path)
 
 
 async def _await_disk(depots: Depots, path: Path) -> None:
     """Each path has its own task, because looking at an automount of a dead disk blocks for a long time."""
     seen = None
-    while path in depots.awaited:
+    while path in depots.absent.in_state(*AWAITED):
         await trio.sleep(limits.disk_probe_seconds)
         found = await trio.to_thread.run_sync(identity.directory_of, path, abandon_on_cancel=True)
         if found is not None and found != seen:
@@ -38,7 +39,7 @@ async def _await_disk(depots: Depots, path: Path) -> None:
 
 async def _take_back(depots: Depots, path: Path, found: bytes) -> None:
     expected = depots.roster.id_at(path)
-    if path not in depots.awaited or expected is None:
+    if path not in depots.absent.in_state(*AWAITED) or expected is None:
         return  # an operator has replaced or removed it meanwhile
     try:
         if found != expected:
@@ -47,7 +48,7 @@ async def _take_back(depots: Depots, path: Path, found: bytes) -> None:
             raise Unavailable(Message("blobs.absent-duplicate", other=twin.directory.folder))
         await trio.to_thread.run_sync(_check_owner, depots, path)
     except (Unavailable, OSError) as error:
-        depots.refuse(path, str(error))
+        depots.refuse(path, Event.REFUSED, error)
         return
     await depots.open_again(path, expected)
 
@@ -55,6 +56,6 @@ async def _take_back(depots: Depots, path: Path, found: bytes) -> None:
 def _check_owner(depots: Depots, path: Path) -> None:
     """Opening checks the stamp. Waits for the disk. Raises Unavailable, OSError."""
     if other := depots.hardware.other_node_at(path):
-        raise Unavailable(Message("disks.other-node", path=path, node=other).render())
+        raise Unavailable(Message("disks.other-node", path=path, node=other))
     if depots.owner is not None and depots.owner.has_unknown_writes(path):
         raise Unavailable(Message("blobs.of-other-copy", path=path))

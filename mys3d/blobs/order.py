@@ -63,7 +63,7 @@ class StoreOrder:
         try:
             return await depot.read_in_thread(partial(_copies_in, depot, span))
         except IndexLost as error:
-            depot.directory.lose_index(error)
+            depot.directory.report_index(error)
             raise
 
     async def read_copies(self, blobs: Sequence[BlobRef]) -> dict[BlobRef, Bytes]:

@@ -23,6 +23,7 @@ from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.volume import DiskCalls, Volume, open_volume, path_of
 from mys3d.disks.stalls import CallTimer
 from mys3d.errors import Damaged
+from mys3d.messages import Message
 from mys3d.model.digest import Digest
 from mys3d.ports import Bytes
 
@@ -47,7 +48,7 @@ class _Folder(Shelf):
                 self.add(open_volume(path_of(self._path, number), DiskCalls(), os.O_RDONLY))
             return super().pin(number)
 
-    def take_offline(self, why: str) -> None:
+    def report_fault(self, cause: Message) -> None:
         """The owner decides that, when it reads the same bytes."""
 
     @property

@@ -42,7 +42,7 @@ class Volumes(Protocol):
 
     def unpin(self, found: Volume, /) -> None: ...
 
-    def take_offline(self, why: str, /) -> object: ...
+    def report_fault(self, cause: Message, /) -> object: ...
 
 
 class Reader:
@@ -232,7 +232,7 @@ class Reader:
         if flags and error.errno in (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS):
             self.nowait = False
             return False
-        self._directory.take_offline(str(Message("blobs.reading-failed", what=record.described(key), error=str(error))))
+        self._directory.report_fault(Message("blobs.reading-failed", what=record.described(key), error=str(error)))
         raise Damaged(digest_in(key), found=str(error)) from error
 
 

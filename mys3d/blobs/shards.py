@@ -23,9 +23,8 @@ from mys3d.blobs.joining import Joiner
 from mys3d.blobs.lookups import load_everywhere
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
 from mys3d.blobs.writer import Job, Writes
-from mys3d.errors import Damaged, Unavailable
-from mys3d.messages import Message
-from mys3d.messages.adapter import recognize_all
+from mys3d.errors import Damaged, Unavailable, message_of
+from mys3d.messages import Message, clauses
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, Partition
@@ -54,7 +53,7 @@ class StoreShards:
         self._note_request(touch)
         await self._load([ShardAt(shard.digest, shard.number, name) for name, shard in shards])
         serving = self._serving()
-        refusals = [f"directory {name} is not in service on this node" for name, _ in shards if name not in serving]
+        refusals = [Message("blobs.not-serving", id=name) for name, _ in shards if name not in serving]
         wanted = {(serving[name], shard_key(s.digest, s.number)): s for name, s in shards if name in serving}
         with self._reserving(list(wanted)):
             held = await self._confirm(list(wanted), touch)
@@ -64,10 +63,10 @@ class StoreShards:
                     shares.setdefault(depot, []).append(Job(self._new(depot, key, shard, touch), [], running=[depot]))
             refusals += await _write(shares)
         lost = [depot.directory.folder for depot, key in held if depot.find(key) is None]
-        refusals += [str(Message("blobs.shard-lost", path=folder)) for folder in lost]
+        refusals += [Message("blobs.shard-lost", path=folder) for folder in lost]
         refusals += [depot.offline for depot in shares if depot.offline is not None]
         if refusals:
-            raise Unavailable(recognize_all(refusals, ("blobs",)))
+            raise Unavailable(clauses(refusals))
 
     def _new(self, depot: Depot, key: Key, shard: Shard, touch: GcEpoch) -> NewBlob:
         """Its row keeps the touch of one that it replaces."""
@@ -144,7 +143,7 @@ class StoreShards:
             except Damaged as error:
                 damaged = error
             except IndexLost as error:
-                depot.directory.lose_index(error)
+                depot.directory.report_index(error)
             except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
                 refusal = error
         if refusal is not None and any(depot.find(key) is not None for depot in self._depots.each):
@@ -181,7 +180,7 @@ class StoreShards:
                     if (found := await depot.fingerprint(key, depot.patience_seconds())) is not None:
                         records.append(Fingerprinted(depot.shard_at(key), found[1]))
             except IndexLost as error:
-                depot.directory.lose_index(error)
+                depot.directory.report_index(error)
                 raise
             except Unavailable:
                 if depot.offline is None:
@@ -196,7 +195,7 @@ class StoreShards:
         try:
             await depot.quarantine_wrong(key, wrong.fingerprint, depot.patience_seconds())
         except IndexLost as error:
-            depot.directory.lose_index(error)
+            depot.directory.report_index(error)
             raise
 
     def holds(self, at: ShardAt) -> bool:
@@ -215,7 +214,7 @@ class StoreShards:
             try:
                 rows = rows_of(depot.directory.index) if depot.offline is None else []
             except IndexLost as error:
-                depot.directory.lose_index(error)
+                depot.directory.report_index(error)
                 continue
             found += [StoredShard(depot.shard_at(key), row.length, not row.flags & QUARANTINED) for key, row in rows]
         return sorted(found, key=lambda each: (each.at.digest, each.at.number, each.at.directory))
@@ -289,16 +288,16 @@ async def _verify(depot: Depot, keys: Sequence[Key], sound: list[_Record]) -> No
             sound.append((depot, key))
 
 
-async def _write(shares: dict[Depot, list[Job]]) -> list[str]:
+async def _write(shares: dict[Depot, list[Job]]) -> list[Message]:
     """Write to all directories at once. Return why some have not taken their shards."""
-    writes, refusals = Writes(), list[str]()
+    writes, refusals = Writes(), list[Message]()
     try:
         for depot, jobs in shares.items():
             size = sum(record.record_bytes(job.blob.length) for job in jobs)
             if depot.is_hung():
                 refusals.append(_no_answer(depot))
             elif not depot.has_room(size, len(shares)):
-                refusals.append(depot.offline or str(Message("blobs.full", path=depot.directory.folder)))
+                refusals.append(depot.offline or Message("blobs.full", path=depot.directory.folder))
             else:
                 writes.begin(depot, jobs)
                 continue
@@ -312,11 +311,12 @@ async def _write(shares: dict[Depot, list[Job]]) -> list[str]:
     for error in writes.errors:
         if not isinstance(error, Unavailable):
             raise error
-    return [*refusals, *map(str, writes.errors), *(_no_answer(d) for d, jobs in shares.items() if jobs[0].running)]
+    silent = [_no_answer(depot) for depot, jobs in shares.items() if jobs[0].running]
+    return [*refusals, *map(message_of, writes.errors), *silent]
 
 
-def _no_answer(depot: Depot) -> str:
-    return depot.offline or str(Message("blobs.not-responding", path=depot.directory.folder))
+def _no_answer(depot: Depot) -> Message:
+    return depot.offline or Message("blobs.not-responding", path=depot.directory.folder)
 
 
 async def _state_of(depot: Depot, key: Key, place: Place, *, examines: bool) -> CopyState | None:
@@ -328,7 +328,7 @@ async def _state_of(depot: Depot, key: Key, place: Place, *, examines: bool) -> 
     except Damaged:
         return CopyState.DAMAGED
     except IndexLost as error:
-        depot.directory.lose_index(error)
+        depot.directory.report_index(error)
         return CopyState.UNREADABLE
     except Unavailable:
         return CopyState.UNREADABLE

@@ -272,7 +272,7 @@ class BlobStore:
                 damaged = error
                 continue
             except IndexLost as error:
-                depot.directory.lose_index(error)
+                depot.directory.report_index(error)
                 continue
             except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
                 refusal = error
@@ -320,7 +320,7 @@ class BlobStore:
             except Damaged:
                 bad.append(Copy(CopyState.DAMAGED, folder))
             except IndexLost as error:
-                depot.directory.lose_index(error)
+                depot.directory.report_index(error)
             except Unavailable:
                 bad.append(Copy(CopyState.UNREADABLE, folder))
         return Copy(CopyState.GOOD, good[0], further_directories=tuple(good[1:])) if good else bad[-1]

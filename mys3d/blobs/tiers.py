@@ -63,6 +63,6 @@ async def _fill_filter(depot: Depot) -> None:
         while start is not None:
             start = await depot.read_in_thread(partial(index.fill_filter, start))
     except IndexLost as error:
-        depot.directory.lose_index(error)
+        depot.directory.report_index(error)
     except Unavailable as error:
         log.info("blobs.no_filter", folder=str(depot.directory.folder), why=str(error))

@@ -20,9 +20,8 @@ from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.index import Place
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count
-from mys3d.errors import Damaged, Unavailable
-from mys3d.messages import Message
-from mys3d.messages.adapter import recognize_all
+from mys3d.errors import Damaged, Unavailable, message_of
+from mys3d.messages import Message, clauses
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch
 
@@ -218,8 +217,9 @@ class Writer:
                 if not any(depot.offline is None for job in pending for depot in job.running):
                     if self._depots.lineup() is not lineup:  # a disk that was counted on has just failed in its thread
                         continue
-                    whys = [*map(str, writes.errors), *filter(None, (depot.offline for depot in self._depots.each))]
-                    raise Unavailable(recognize_all(whys, ("blobs",)) if whys else Message("blobs.none-in-service"))
+                    whys = [message_of(error) for error in writes.errors]
+                    whys += filter(None, (depot.offline for depot in self._depots.each))
+                    raise Unavailable(clauses(whys) if whys else Message("blobs.none-in-service"))
                 with trio.move_on_after(limits.disk_stalled_look_seconds):
                     await writes.ended.park()
                 writes.is_eager = True

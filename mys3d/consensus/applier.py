@@ -20,7 +20,8 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.consensus.subscribers import Subscribers
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock
 from mys3d.registry.codec import RowDamaged
@@ -84,7 +85,7 @@ class Applier:
     clock: Clock
     settled: Settled
     subscribers: Subscribers = field(default_factory=Subscribers)
-    distrust: Callable[[str, Reader], bool] = lambda why, rows: False  # True: another copy of the rows is read now
+    distrust: Callable[[Message, Reader], bool] = lambda why, rows: False  # True: another copy of the rows is read now
     slice_seconds: float = limits.apply_slice_seconds
     longest_slice: float = 0.0
     _waiting: dict[trio.Event, int] = field(default_factory=dict)  # and the index that each waits for
@@ -115,7 +116,7 @@ class Applier:
             except StoreDamaged:
                 raise
             except RowDamaged as error:
-                why = f"while entry {self.raft.last_applied + 1} was applied: {error}"
+                why = Message("metadata_disks.lost-row", index=self.raft.last_applied + 1, cause=message_of(error))
                 if not self.distrust(why, self.store.reader()):
                     raise StoreDamaged(why) from error
                 if self.raft.last_applied != before:  # a listener read the row, and the others were not called

@@ -142,7 +142,7 @@ class GenerationStore:
 
     # --- snapshot.SnapshotStore
 
-    def distrust(self, why: str, rows: Reader | None = None) -> bool:
+    def distrust(self, why: Message, rows: Reader | None = None) -> bool:
         """There is no other copy of the rows here."""
         return False
 

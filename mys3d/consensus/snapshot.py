@@ -89,7 +89,7 @@ class SnapshotStore(Store, Protocol):
         """Waits for the disk."""
         ...
 
-    def distrust(self, why: str, rows: Reader | None = None) -> bool:
+    def distrust(self, why: Message, rows: Reader | None = None) -> bool:
         """A row is damaged; `rows` returned it, if that is known. True: another copy is read from now on."""
         ...
 

@@ -6,6 +6,6 @@ Invariant: programs decide by the id and the values, never by a sentence. The se
 end renders them last, in its language.
 """
 
-from mys3d.messages.records import Message, Remedy, Value, verbatim
+from mys3d.messages.records import Message, Remedy, Value, clauses, verbatim
 
-__all__ = ["Message", "Remedy", "Value", "verbatim"]
+__all__ = ["Message", "Remedy", "Value", "clauses", "verbatim"]

@@ -7,7 +7,7 @@ LIMIT: a value that contains the words which follow it in the sentence is cut at
 
 import re
 import shlex
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from functools import cache, lru_cache
 from itertools import islice
 from string import Formatter
@@ -68,11 +68,6 @@ class _Reading(NamedTuple):
 def recognize(text: str, subjects: tuple[str, ...] = ()) -> Message:
     """The record of a sentence. Its `str` is this text again. `subjects`: only these files of the catalogue count."""
     return _recognize(text, _DEPTH_MAX, subjects) if 0 < len(text) <= _LENGTH_MAX else verbatim(text)
-
-
-def recognize_all(texts: Iterable[str], subjects: tuple[str, ...] = ()) -> Message:
-    """One record for several sentences, each of which it has once."""
-    return Message("status.clauses", clauses=tuple(recognize(text, subjects) for text in dict.fromkeys(texts)))
 
 
 def recognize_refusal(reason: str, detail: str) -> Message:

@@ -20,7 +20,7 @@ the adapter what can stand there. Any other format is one of `str.format`. Value
 
 import os
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from string import Formatter
 from typing import Final, NamedTuple, TypeAlias
 
@@ -135,6 +135,11 @@ class Message:
 def verbatim(text: str) -> Message:
     """Text that is not ours to translate: that of the operating system, of another program, or of a user."""
     return Message("general.verbatim", text=text)
+
+
+def clauses(messages: Iterable[Message]) -> Message:
+    """One record for several messages, each of which it has once."""
+    return Message("status.clauses", clauses=tuple(dict.fromkeys(messages)))
 
 
 def placeholders(template: str) -> set[str]:

@@ -24,6 +24,7 @@ from mys3d.consensus.segments import JournalDamaged, JournalForeign
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.disks import devices
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from mys3d.node.identity import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
@@ -157,7 +158,7 @@ async def _lived(
                 attempts.is_over = True
                 await node.run(on_ready)
         except* RowDamaged as misread:
-            if not metadata.distrust(_first(misread)):
+            if not metadata.distrust(verbatim(_first(misread))):
                 raise
             raise StoreStuck(_first(misread)) from misread
         finally:

@@ -18,6 +18,7 @@ from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
 from mys3d.filesystem import durable
 from mys3d.limits import MIB
+from mys3d.messages import verbatim
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch
 from mys3d.ports import Misplaced
@@ -46,7 +47,7 @@ def take_offline(disks: StoreDisks, path: str, why: str) -> None:
     """As an error of its disk does. Nothing happens to a directory that is out of service already."""
     for depot in disks._depots.each:
         if depot.offline is None and Path(path) in (depot.directory.folder, depot.directory.folder.parent):
-            depot.directory.take_offline(why)
+            depot.directory.report_fault(verbatim(why))
 
 
 class Machine:

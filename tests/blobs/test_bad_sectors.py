@@ -37,7 +37,7 @@ async def test_an_unreadable_header_in_a_compaction_takes_the_directory_offline(
             depot.forget(new_blob(seed, LENGTH).digest)
         spoil(monkeypatch, volume.path, offsets[5], number=number)
         (obstacle,) = map(str, await blobs.reclaim(purges=True))
-        assert os.strerror(number) in obstacle and obstacle == depot.offline
+        assert os.strerror(number) in obstacle and obstacle == str(depot.offline)
         assert volume.path.exists()
 
 
@@ -52,7 +52,7 @@ async def test_an_unreadable_header_in_a_scrub_takes_the_directory_offline(
         depot.forget(new_blob(4, LENGTH).digest)
         spoil(monkeypatch, volume.path, offsets[5], number=number)
         step = await blobs.verify("", limits.GIB)
-        assert os.strerror(number) in depot.offline
+        assert os.strerror(number) in str(depot.offline)
         assert (await blobs.verify(step.after, limits.GIB)).after is None
 
 

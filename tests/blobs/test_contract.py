@@ -9,6 +9,7 @@ import trio.testing
 from mys3d import limits
 from mys3d.blobs.store import BlobStore
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, digest_of, partition_of
@@ -215,7 +216,7 @@ def take_offline(blobs: Blobs) -> None:
         blobs.take_offline()
     else:
         assert isinstance(blobs, BlobStore)
-        blobs.depots[0].directory.take_offline("for the test")
+        blobs.depots[0].directory.report_fault(verbatim("for the test"))
 
 
 async def test_an_offline_directory_holds_nothing_but_can_be_read(blobs: Blobs, blob: Build) -> None:

@@ -19,6 +19,7 @@ from mys3d.blobs.writer import Writer
 from mys3d.errors import Damaged, Unavailable
 from mys3d.filesystem import durable
 from mys3d.limits import GIB, MIB
+from mys3d.messages import verbatim
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.ports import Buffer
@@ -139,7 +140,7 @@ async def test_a_failed_directory_loses_only_its_own_blobs_and_they_can_be_put_a
         reported: list[int] = []
         blobs.subscribe_losses(lambda: reported.append(blobs.usage().blobs_count))
         lost = [name for name in names if of(blobs, "a").find(name) is not None]
-        of(blobs, "a").directory.take_offline("its sync failed")
+        of(blobs, "a").directory.report_fault(verbatim("its sync failed"))
         await trio.testing.wait_all_tasks_blocked()
         assert 0 < len(lost) < 60
         assert reported == [60 - len(lost)]
@@ -336,7 +337,7 @@ async def test_every_directory_is_verified(open_several: Open, blob: Build) -> N
             assert step.after > after
             after = step.after
         assert count == 90
-        of(blobs, "b").directory.take_offline("for the test")
+        of(blobs, "b").directory.report_fault(verbatim("for the test"))
         serving = sum(depot.directory.index.blobs_count for depot in blobs.depots if depot.offline is None)
         count, cursor = 0, ""
         while cursor is not None:
@@ -370,7 +371,7 @@ async def test_damage_read_from_an_offline_directory_is_not_marked_there(
     async with open_several("a") as blobs:
         await blobs.put(name, [data], EPOCH)
         rot(blobs, name)
-        blobs.depots[0].directory.take_offline("for the test")
+        blobs.depots[0].directory.report_fault(verbatim("for the test"))
         with pytest.raises(Damaged):
             await blobs.read(name, 0, 100)
         assert blobs.depots[0].directory.index.find(name) is not None
@@ -444,7 +445,7 @@ async def test_a_directory_that_fails_just_after_it_was_chosen_is_replaced(
     def fail_the_first(writer: Writer, jobs: list) -> dict:
         monkeypatch.undo()
         (depot,) = shares_of(writer, jobs)
-        depot.directory.take_offline("it failed in its thread")
+        depot.directory.report_fault(verbatim("it failed in its thread"))
         return {}  # as if its write had begun in an earlier round
 
     async with BlobStore([Folder(tmp_path / name) for name in "ab"], CLUSTER, space=disks.space) as blobs:

@@ -14,6 +14,7 @@ from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore
+from mys3d.disks.states import State
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest
@@ -152,7 +153,7 @@ def test_an_index_that_breaks_during_the_seal_takes_the_directory_offline(
     break_index(directory)
     with pytest.raises(Unavailable):
         compaction.seal_early(directory, calm())
-    assert directory.is_index_lost
+    assert directory.status.state is State.INDEX_LOST
     directory.close()
 
 

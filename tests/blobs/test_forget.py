@@ -13,6 +13,7 @@ from mys3d.blobs.reader import Reader
 from mys3d.blobs.store import BlobStore
 from mys3d.errors import Damaged
 from mys3d.limits import KIB, MIB
+from mys3d.messages import verbatim
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch
@@ -118,7 +119,7 @@ async def test_nothing_is_forgotten_in_a_directory_that_is_offline(
     name, data = blob(1)
     async with open_store() as blobs:
         await blobs.put(name, [data], GcEpoch(1))
-        blobs.depots[0].directory.take_offline("for the test")
+        blobs.depots[0].directory.report_fault(verbatim("for the test"))
         assert not blobs.forget(name, GcEpoch(9))
         assert blobs.depots[0].directory.index.find(name) is not None
 

@@ -17,6 +17,7 @@ from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB
+from mys3d.messages import verbatim
 from mys3d.messages.wire import to_plain
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
@@ -192,7 +193,7 @@ async def test_a_purge_names_what_it_has_to_leave(blobs: BlobStore, small: Small
     living = forget(blobs, blob, await fill(blobs, blob, 4), 50)
     rot(blobs, blob(living[0], LENGTH)[0])
     assert "has damaged blobs" in str((await blobs.reclaim(purges=True))[0])
-    blobs.depots[0].directory.take_offline("for the test")
+    blobs.depots[0].directory.report_fault(verbatim("for the test"))
     assert "is offline" in str((await blobs.reclaim(purges=True))[0])
 
 

@@ -12,6 +12,7 @@ from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.blobs.late import take_back_late_disks
 from mys3d.blobs.store import BlobStore
+from mys3d.disks.states import State
 from tests.blobs.machine import CLUSTER, Machine, data_of, take_offline, until
 
 NAMES = ("a", "b", "c")
@@ -113,5 +114,5 @@ async def test_a_disk_that_is_mounted_while_the_others_are_opened_is_taken_back_
     unmount(machine, "a")
     monkeypatch.setattr(machine, "disk_of", mount_at_the_last)
     async with watching(machine) as blobs:
-        assert blobs._depots.awaited == {machine.folder("a")}
+        assert blobs._depots.absent.in_state(State.LATE) == [machine.folder("a")]
         await until(lambda: blobs.disks.returned)

@@ -8,10 +8,13 @@ import trio
 import trio.testing
 
 from mys3d import limits
+from mys3d.blobs.direct import Appender
 from mys3d.blobs.directory import Directory
 from mys3d.blobs.index import IndexStuck
 from mys3d.blobs.store import BlobStore
+from mys3d.disks.states import Event, State
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 
@@ -97,7 +100,7 @@ async def test_an_index_that_breaks_in_a_write_takes_the_directory_offline(
         directory.index._get = get  # what is cached can still be read
         with pytest.raises(Unavailable):
             await blobs.put(blob(2)[0], [blob(2)[1]], EPOCH)
-        assert directory.is_index_lost
+        assert directory.status.state is State.INDEX_LOST
         assert not blobs.usage().is_writable
 
 
@@ -107,7 +110,7 @@ async def test_a_directory_whose_disk_failed_is_not_opened_again(
     async with open_store() as blobs:
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
         depot = blobs.depots[0]
-        depot.directory.take_offline("its sync failed")
+        depot.directory.report_fault(verbatim("its sync failed"))
         break_index(depot.directory)
         assert await blobs.read(blob(1)[0], 0, 10) is None
         with trio.move_on_after(10 * limits.reclaim_seconds):
@@ -141,7 +144,7 @@ async def test_a_close_waits_for_calls_under_way_and_later_reads_find_nothing(
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
         depot = blobs.depots[0]
-        depot.directory.take_offline("for the test")
+        depot.directory.report_fault(verbatim("for the test"))
         with depot._in_use():
             nursery.start_soon(depot.close)
             await trio.testing.wait_all_tasks_blocked()
@@ -154,14 +157,18 @@ async def test_a_close_waits_for_calls_under_way_and_later_reads_find_nothing(
 
 
 def test_a_failed_disk_is_not_put_back_in_service_by_a_new_index(
-    open_directory: Callable[[], Directory], disk, new_blob
+    open_directory: Callable[[], Directory], new_blob, monkeypatch
 ) -> None:  # type: ignore[no-untyped-def]
     directory = open_directory()
-    directory.is_index_lost = True
-    disk.write_errno = 5
+
+    def fail_after_a_lookup_has_lost_the_index(*_: object) -> None:
+        directory.status.report(Event.INDEX_LOST, verbatim("for the test"))
+        raise OSError(5, "Input/output error")
+
+    monkeypatch.setattr(Appender, "append", fail_after_a_lookup_has_lost_the_index)
     with pytest.raises(Unavailable):
         directory.commit([new_blob(1)])
-    assert not directory.is_index_lost
+    assert directory.status.state is State.FAILED
     directory.close()
 
 

@@ -14,6 +14,7 @@ from mys3d.blobs.index import NoRoom
 from mys3d.blobs.volume import Volume
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import verbatim
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import partition_of
 from mys3d.model.shards import DirectoryId, Fingerprinted, Shard, ShardAt, fingerprint_of
@@ -48,7 +49,7 @@ async def it(request, machine) -> AsyncIterator[Subject]:
         first, second = blobs.depots
 
         def fail() -> None:
-            first.directory.take_offline("its disk has failed")
+            first.directory.report_fault(verbatim("its disk has failed"))
             blobs.usage()
 
         yield Subject(blobs, blobs.shards, first.name, second.name, lambda where: rot_shard(blobs, where), fail)
@@ -187,7 +188,7 @@ async def test_a_quarantine_that_cannot_be_recorded_is_refused(machine, monkeypa
         monkeypatch.setattr(depot.directory.index, "quarantine", refuse)
         with pytest.raises(Unavailable, match="could not be quarantined"):
             await blobs.shards.quarantine(judged)
-        depot.directory.take_offline("its disk has failed")
+        depot.directory.report_fault(verbatim("its disk has failed"))
         with pytest.raises(Unavailable, match="its disk has failed"):
             await blobs.shards.quarantine(judged)
 

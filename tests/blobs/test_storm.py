@@ -20,6 +20,7 @@ from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Damaged, Unavailable
 from mys3d.filesystem import durable
 from mys3d.limits import KIB, MIB
+from mys3d.messages import verbatim
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch
 
@@ -108,7 +109,7 @@ class Storm:
 
     async def fail(self) -> None:
         if len(self.serving()) > 1:
-            self.serving()[self.dice.choice(sorted(self.serving()))].directory.take_offline("for the test")
+            self.serving()[self.dice.choice(sorted(self.serving()))].directory.report_fault(verbatim("for the test"))
 
     async def verify(self) -> None:
         after: str | None = ""

@@ -13,6 +13,7 @@ from mys3d.blobs.reader import Reader
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.verify import Step, cursor_of, parse_cursor, verify_step
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 
@@ -172,7 +173,7 @@ def test_a_disk_that_fails_while_it_is_verified_ends_the_step(
     real = reader.read_waiting
 
     def fail(*words):  # type: ignore[no-untyped-def]
-        directory.take_offline("for the test")
+        directory.report_fault(verbatim("for the test"))
         return real(*words)
 
     monkeypatch.setattr(reader, "read_waiting", fail)

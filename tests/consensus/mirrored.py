@@ -79,7 +79,7 @@ class Machine:
 
     def record(self, places, lost):
         self.listed = places
-        self.lost.update(lost)
+        self.lost.update({place: str(why) for place, why in lost.items()})
 
     def start(self):
         self.set = MirrorSet(self.listed, CLUSTER, lambda places, lost: self.record(places, lost))

@@ -16,7 +16,13 @@ from mys3d.consensus import segments
 from mys3d.consensus.disk import BASE, FileDisk, Loaded, Work
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.messages import Entry
-from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, is_fault_of_disk
+from mys3d.consensus.mirrors.mirror_list import (
+    Mirror,
+    MirrorList,
+    Place,
+    cause_of,
+    is_fault_of_disk,
+)
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists, list_matching
@@ -165,7 +171,7 @@ def _keep_ahead(mirrors: MirrorList, loaded: dict[Mirror, Loaded], unopened: dic
 def _lose_others(mirrors: MirrorList, kept: Sequence[Mirror], reasons: dict[Mirror, Exception]) -> None:
     for mirror in mirrors.current:
         if mirror not in kept:
-            mirrors.lose(mirror, str(reasons[mirror]))
+            mirrors.lose(mirror, cause_of(reasons[mirror]))
 
 
 def _align(

@@ -22,7 +22,13 @@ from mys3d.consensus.generation_files import INCOMING_PREFIX, GenerationFiles
 from mys3d.consensus.generations import Checkpoint
 from mys3d.consensus.mirrors.alignment import INCARNATION_NAME
 from mys3d.consensus.mirrors.journal import MirroredJournal
-from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, is_fault_of_disk
+from mys3d.consensus.mirrors.mirror_list import (
+    Mirror,
+    MirrorList,
+    Place,
+    cause_of,
+    is_fault_of_disk,
+)
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
@@ -187,7 +193,7 @@ class Filling:
             return self._mirrors.on(self._source, job)
         except (OSError, JournalDamaged) as error:
             if is_fault_of_disk(error):
-                self._mirrors.lose(self._source, str(error))
+                self._mirrors.lose(self._source, cause_of(error))
             raise
 
 

@@ -25,7 +25,9 @@ from mys3d.consensus.mirrors.threads import Results, Worker, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store_faults import StoreBusy, StoreDamaged, StoreOutOfFiles
 from mys3d.disks.spindles import Spindle, Spindles
-from mys3d.errors import Unavailable
+from mys3d.disks.states import Event
+from mys3d.disks.status import Status
+from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.registry.codec import RowDamaged
 
@@ -34,6 +36,11 @@ T = TypeVar("T")
 log = structlog.get_logger("mys3d.consensus")
 
 _OF_THE_PROCESS: Final = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
+
+NOT_WANTED: Final = Message("metadata_disks.released-unwanted")
+INSTALLING: Final = Message("metadata_disks.released-for-snapshot")
+STOPPING: Final = Message("metadata_disks.released-at-stop")
+PLANNED: Final = (NOT_WANTED, INSTALLING, STOPPING)  # the causes that are no faults
 
 
 @dataclass(frozen=True)
@@ -50,7 +57,7 @@ class Place:
 
 
 # The current mirrors, and those just lost with the reason. Blocking, and durable on return.
-Record = Callable[[tuple[Place, ...], Mapping[Place, str]], None]
+Record = Callable[[tuple[Place, ...], Mapping[Place, Message]], None]
 
 
 @dataclass(slots=True, eq=False)
@@ -64,12 +71,17 @@ class Mirror:
     has_disk: bool = False
     worker: Worker | None = None  # writes the journal; None: not needed so far
     jobs: list[None] = field(default_factory=list)  # one item for each job under way: a count that needs no lock
-    loss: str = ""  # why it is not used any more
+    status: Status = field(default_factory=Status)
     is_level: bool = True  # its rows are those of the last write, so they may be read
     ahead_index: int = 0  # at the start its rows ended with this entry, which the others have not reached; 0: no
     backlog: deque[tuple[Writes, int]] = field(default_factory=deque)  # batches that it lacks, and their bytes
     backlog_bytes: int = 0
     stalled_seconds: float = 0.0  # for so long it has accepted nothing of its backlog
+
+    @property
+    def loss(self) -> Message | None:
+        """Why it is not used any more."""
+        return self.status.cause
 
     def open_store(self, journal: FileDisk | None = None) -> None:
         self.store, self.has_store = GenerationStore(self.place.registry, journal=journal), True
@@ -115,29 +127,31 @@ class MirrorList:
         self.joining: Mirror | None = None  # it is being filled
         self.written = self.current  # the current ones, and the joining one once it receives batches
         self.is_installing = False  # a snapshot is about to replace the rows of the only mirror
-        self.unrecorded: Final[dict[Place, str]] = {}
+        self.unrecorded: Final[dict[Place, Message]] = {}
         self.unclosed: Final[list[Mirror]] = []  # lost ones
         self.journal_lock: Final = threading.Lock()  # may be held while a disk is waited for: never take it on the loop
         self.spindles: Final = spindles or Spindles()
         self._record: Final = record
         self._lock: Final = threading.RLock()
 
-    def lose(self, mirror: Mirror, why: str) -> bool:
+    def lose(self, mirror: Mirror, why: Message) -> bool:
         """Stop using a mirror. False: it is the last one, and stays."""
         with self._lock:
             if mirror.loss:
                 return True
             if self.current == (mirror,):
                 return False
-            mirror.loss, mirror.is_level = why or "it failed", False
+            why = why if str(why) else Message("metadata_disks.lost-unexplained")
+            mirror.status.report(Event.RELEASED if why in PLANNED else Event.FAULT, why)
+            mirror.is_level = False
             is_listed = mirror in self.current
             if is_listed:
-                self.unrecorded[mirror.place] = mirror.loss  # before `current` changes: a write reads them in turn
+                self.unrecorded[mirror.place] = why  # before `current` changes: a write reads them in turn
             self.current = tuple(each for each in self.current if each is not mirror)
             self.written = tuple(each for each in self.written if each is not mirror)
             self.unclosed.append(mirror)
         if is_listed:
-            log.debug("a mirror is not used any more", journal=str(mirror.place.journal), why=why)
+            log.debug("a mirror is not used any more", journal=str(mirror.place.journal), why=str(why))
         return True
 
     def judge(
@@ -150,7 +164,7 @@ class MirrorList:
         with self._lock:
             for mirror, error in errors.items():
                 if mirror not in self.current:
-                    self.lose(mirror, str(error))
+                    self.lose(mirror, cause_of(error))
             failed = [mirror for mirror in self.current if mirror in errors]
             for mirror in failed:
                 if not is_fault(errors[mirror]):
@@ -158,9 +172,9 @@ class MirrorList:
             if len(failed) == len(self.current):
                 raise min((errors[mirror] for mirror in failed), key=lambda error: isinstance(error, StoreDamaged))
             for mirror in failed:
-                self.lose(mirror, _cause_of(mirror, errors[mirror]))
+                self.lose(mirror, _cause_of_job(mirror, errors[mirror]))
 
-    def keep_only(self, kept: Mirror, why: str, *, is_installing: bool = False) -> None:
+    def keep_only(self, kept: Mirror, why: Message, *, is_installing: bool = False) -> None:
         """Lose all other mirrors, and record that. Blocking. Raises Unavailable: `kept` itself is lost."""
         with self.journal_lock:
             with self._lock:
@@ -193,7 +207,8 @@ class MirrorList:
         try:
             self._record(places, {})
         except BaseException:
-            self.unrecorded[mirror.place] = "it could not be listed"  # some disks may have the new list
+            # Some disks may have the new list.
+            self.unrecorded[mirror.place] = Message("metadata_disks.lost-unlistable")
             raise
         with self._lock:
             if mirror.loss:
@@ -236,8 +251,8 @@ class MirrorList:
         values, errors = dict(results.values), dict(results.errors)
         for mirror in mirrors:
             if mirror not in values and mirror not in errors:
-                why = mirror.loss or str(Message("metadata_disks.lost-hung", seconds=seconds))
-                errors[mirror] = OSError(errno.ETIMEDOUT, why, str(mirror.place.journal))
+                why = mirror.loss or Message("metadata_disks.lost-hung", seconds=seconds)
+                errors[mirror] = _Abandoned(why, mirror.place.journal)
         return values, errors
 
     def on(self, mirror: Mirror, job: Callable[[], T], seconds: float = math.inf) -> T:
@@ -250,11 +265,24 @@ class MirrorList:
         return values[mirror]
 
 
-def _cause_of(mirror: Mirror, error: Exception) -> str:
+class _Abandoned(OSError):
+    """A job has not ended in time, or its mirror was lost meanwhile."""
+
+    def __init__(self, why: Message, journal: Path) -> None:
+        super().__init__(errno.ETIMEDOUT, str(why), str(journal))
+        self.why: Final = why.received_as(str(self))
+
+
+def cause_of(error: Exception) -> Message:
+    """The record of an error for which a mirror is lost."""
+    return error.why if isinstance(error, _Abandoned) else message_of(error)
+
+
+def _cause_of_job(mirror: Mirror, error: Exception) -> Message:
     """A journal explains its errors as the end of the node, which the loss of one mirror is not."""
     if isinstance(error, OSError) and isinstance(error.__cause__, OSError):
-        return str(Message("metadata_disks.unwritten", path=mirror.place.journal, why=str(error.__cause__.strerror)))
-    return str(error)
+        return Message("metadata_disks.unwritten", path=mirror.place.journal, why=str(error.__cause__.strerror))
+    return cause_of(error)
 
 
 def _begun(mirror: Mirror) -> Mirror:

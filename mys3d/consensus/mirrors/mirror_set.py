@@ -20,7 +20,7 @@ from mys3d.consensus.disk import Disk
 from mys3d.consensus.mirrors.alignment import MirrorDamaged, open_mirrors
 from mys3d.consensus.mirrors.filling import Filling, empty_place
 from mys3d.consensus.mirrors.journal import MirroredJournal
-from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, Record
+from mys3d.consensus.mirrors.mirror_list import STOPPING, Mirror, MirrorList, Place, Record
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.mirrors.threads import Results, in_background
 from mys3d.consensus.segments import JournalDamaged
@@ -29,7 +29,6 @@ from mys3d.consensus.ticker import in_thread
 from mys3d.disks.spindles import Spindles
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
 from mys3d.runtime.ticks import next_tick
 
 __all__ = ["MirrorDamaged", "MirrorSet", "Place", "Record", "empty_place"]
@@ -72,7 +71,7 @@ class MirrorSet:
         """The journal. Each `load` reads the files again."""
         return self._journal
 
-    def keep_only(self, place: Place, why: str) -> None:
+    def keep_only(self, place: Place, why: Message) -> None:
         """Lose all other mirrors, before the journal or registry of this one is put aside. Blocking.
 
         Not while the journal is in use.
@@ -96,17 +95,13 @@ class MirrorSet:
                 await self._fill(mirror)
             except (OSError, Unavailable, JournalDamaged) as error:
                 raise Unavailable(
-                    Message(
-                        "metadata_disks.not-made",
-                        path=place.registry,
-                        cause=recognize(mirror.loss) if mirror.loss else message_of(error),
-                    )
+                    Message("metadata_disks.not-made", path=place.registry, cause=mirror.loss or message_of(error))
                 ) from error
             finally:
                 await self._end_filling(mirror)
         log.debug("a mirror is filled", journal=str(place.journal))
 
-    async def drop(self, place: Place, why: str) -> None:
+    async def drop(self, place: Place, why: Message) -> None:
         """Stop using a mirror and record that; its files stay. Raises Unavailable: no other one could be read."""
         joining = self._mirrors.joining
         if joining is not None and joining.place == place:
@@ -179,7 +174,7 @@ class MirrorSet:
         if mirror is not self._mirrors.joining:
             self.store.tend(0.0)
             return
-        self._mirrors.lose(mirror, str(Message("metadata_disks.lost-unfilled")))
+        self._mirrors.lose(mirror, Message("metadata_disks.lost-unfilled"))
         self._unlisted.add(mirror)
         try:
             await self._is_released(mirror.place)
@@ -227,7 +222,7 @@ class MirrorSet:
     def _close_all(self) -> None:
         mirrors = self._mirrors
         if mirrors.joining is not None:
-            mirrors.lose(mirrors.joining, "this node stops")
+            mirrors.lose(mirrors.joining, STOPPING)
         for mirror in mirrors.unclosed:
             if mirror not in self._closing:
                 self._begin_closing(mirror)

@@ -9,11 +9,10 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from typing import Final
 
-from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_disk
+from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, cause_of, is_fault_of_disk
 from mys3d.consensus.store_readers import SnapshotReader
 from mys3d.errors import Unavailable, message_of
-from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
+from mys3d.messages import Message, verbatim
 
 Row = tuple[bytes, bytes]
 
@@ -132,11 +131,11 @@ class FailoverSnapshot:
             if not mirror.loss:
                 self.mirror = mirror
                 return mirror, reader
-        raise Unavailable(Message("metadata_disks.rows-lost", cause=recognize(self.mirror.loss)))
+        raise Unavailable(Message("metadata_disks.rows-lost", cause=self.mirror.loss or verbatim("")))
 
 
 def _is_lost(mirrors: MirrorList, mirror: Mirror, error: Unavailable) -> bool:
-    return is_fault_of_disk(error) and mirrors.lose(mirror, str(error))
+    return is_fault_of_disk(error) and mirrors.lose(mirror, cause_of(error))
 
 
 def _rest(start: bytes, stop: bytes, last: Row | None, reverse: bool) -> tuple[bytes, bytes]:

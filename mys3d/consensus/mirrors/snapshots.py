@@ -11,7 +11,7 @@ from functools import partial
 from typing import Final, TypeVar
 
 from mys3d.consensus.generations import Checkpoint, Incoming, Received
-from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_disk
+from mys3d.consensus.mirrors.mirror_list import INSTALLING, Mirror, MirrorList, cause_of, is_fault_of_disk
 from mys3d.consensus.mirrors.threads import in_background
 from mys3d.consensus.scratch import ScratchFile
 from mys3d.consensus.store_faults import StoreDamaged
@@ -22,8 +22,6 @@ from mys3d.registry.transaction import Reader
 
 T = TypeVar("T")
 Flush = Callable[[Mirror], None]  # with its backlog
-
-INSTALLING: Final = "a snapshot of another node replaces the rows"  # why the other mirrors are given up
 
 
 class MirrorExport:
@@ -151,7 +149,7 @@ def _on(mirrors: MirrorList, mirror: Mirror, job: Callable[[], T]) -> T:
     try:
         return mirrors.on(mirror, job)
     except (OSError, StoreDamaged) as error:
-        if is_fault_of_disk(error) and mirrors.lose(mirror, str(error)):
+        if is_fault_of_disk(error) and mirrors.lose(mirror, cause_of(error)):
             raise Unavailable(
                 Message("metadata_disks.mirror-lost", path=mirror.place.registry, cause=message_of(error))
             ) from error

@@ -20,7 +20,13 @@ import trio
 from mys3d import limits
 from mys3d.consensus.applier import Writes
 from mys3d.consensus.generations import Checkpoint
-from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, is_fault_of_disk
+from mys3d.consensus.mirrors.mirror_list import (
+    Mirror,
+    MirrorList,
+    Place,
+    cause_of,
+    is_fault_of_disk,
+)
 from mys3d.consensus.mirrors.readers import FailoverReader, FailoverSnapshot
 from mys3d.consensus.mirrors.snapshots import (
     MirrorExport,
@@ -32,8 +38,7 @@ from mys3d.consensus.mirrors.snapshots import (
 )
 from mys3d.consensus.store_faults import StoreDamaged, StoreStalled, StoreStuck
 from mys3d.errors import Unavailable, message_of
-from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
+from mys3d.messages import Message, verbatim
 from mys3d.ports import SnapshotFile
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.queries import applied
@@ -102,7 +107,7 @@ class MirroredStore:
         errors = {mirror: found for mirror in current if (found := mirror.store.damage) is not None}
         for mirror, found in errors.items():
             is_of_all = isinstance(found, StoreStuck) or len(errors) == len(current)
-            if is_of_all or not self._mirrors.lose(mirror, str(found)):
+            if is_of_all or not self._mirrors.lose(mirror, cause_of(found)):
                 return found
         return self._stuck
 
@@ -139,7 +144,7 @@ class MirroredStore:
     def listed_deletes_count(self) -> int:
         return max(mirror.store.listed_deletes_count for mirror in self._mirrors.current)
 
-    def distrust(self, why: str, rows: Reader | None = None) -> bool:
+    def distrust(self, why: Message, rows: Reader | None = None) -> bool:
         """Lose the mirror that returned a damaged row to `rows`. False: there is no other.
 
         Without `rows` it is the one that is read now, unless that has just changed: several requests report one row.
@@ -176,7 +181,7 @@ class MirroredStore:
     def purge(self) -> None:
         joining = self._mirrors.joining
         if joining is not None:
-            self._mirrors.lose(joining, str(Message("metadata_disks.lost-by-purge")))
+            self._mirrors.lose(joining, Message("metadata_disks.lost-by-purge"))
         self._on_all(self._mirrors.current, self._purge_one, math.inf, _is_damage)
 
     def unpurged(self) -> tuple[str, ...]:
@@ -228,7 +233,7 @@ class MirroredStore:
                 mirror.stalled_seconds += 0.0 if self._mirrors.spindles.spin_up_seconds() else seconds
                 self._try_backlog(mirror, limits.mirror_merged_batches_max)
             if mirror.stalled_seconds > limits.mirror_flush_seconds and any(m.is_level for m in self._mirrors.current):
-                self._mirrors.lose(mirror, str(Message("metadata_disks.lost-stalled", seconds=mirror.stalled_seconds)))
+                self._mirrors.lose(mirror, Message("metadata_disks.lost-stalled", seconds=mirror.stalled_seconds))
         self._announce()
 
     # --- inside
@@ -274,7 +279,7 @@ class MirroredStore:
             if mirror.backlog_bytes > limits.mirror_backlog_bytes_max and not mirror.loss:
                 if mirror in self._mirrors.current:
                     raise Unavailable(Message("metadata_disks.mirror-stalled", path=mirror.place.registry))
-                self._mirrors.lose(mirror, str(Message("metadata_disks.lost-slow")))
+                self._mirrors.lose(mirror, Message("metadata_disks.lost-slow"))
         self.chosen()
 
     def _write_level(self, writes: Writes) -> list[Mirror]:
@@ -315,7 +320,7 @@ class MirroredStore:
             self._catch_up(mirror, count)
         except Unavailable as error:
             if is_fault_of_disk(error):
-                self._mirrors.lose(mirror, str(error))
+                self._mirrors.lose(mirror, cause_of(error))
 
     def _catch_up(self, mirror: Mirror, count: int) -> None:
         """Write up to `count` batches of a backlog as one. Raises Unavailable."""
@@ -336,7 +341,7 @@ class MirroredStore:
             self._try_backlog(mirror, len(mirror.backlog))
             if mirror.is_level:
                 return mirror
-        why = Message("metadata_disks.reopen-elsewhere", cause=recognize(self._live.mirror.loss))
+        why = Message("metadata_disks.reopen-elsewhere", cause=self._live.mirror.loss or verbatim(""))
         self._stuck, self.has_given_up_rows = StoreStuck(why), True
         raise StoreStuck(why)
 

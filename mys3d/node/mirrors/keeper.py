@@ -21,13 +21,16 @@ from mys3d import limits
 from mys3d.audit.log import AUDIT_FILES, AUDIT_NAME
 from mys3d.blobs.volume import SCARCE
 from mys3d.config.sources import IDENTITY_NAME, NODE_FILE
+from mys3d.consensus.mirrors.mirror_list import PLANNED
 from mys3d.consensus.mirrors.mirror_set import Place
-from mys3d.consensus.mirrors.snapshots import INSTALLING
 from mys3d.disks import devices
 from mys3d.disks.spindles import Spindles
-from mys3d.errors import Unavailable
+from mys3d.disks.states import Event
+from mys3d.disks.status import Outages
+from mys3d.errors import Unavailable, message_of
 from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
 from mys3d.filesystem.own_files import own_in
+from mys3d.messages import Message
 from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
@@ -39,7 +42,6 @@ from mys3d.node.ownership import resident
 
 log = structlog.get_logger("mys3d.node")
 
-NOT_WANTED: Final = "it is not wanted any more"
 _ID_BYTES: Final = 8
 
 
@@ -51,7 +53,7 @@ class Keeper:
         self.listed: MirrorList | None = None  # None: the node keeps no list
         self.is_new_node: Final = not any(each.roster for each in start.survey.own)  # it has never had blobs
         self.current = start.mirrors  # the mirrors in the list
-        self.troubles: dict[Path, str] = {}  # why each was lost; replaced as a whole, since the loop reads it
+        self.troubles: Final = Outages()  # the places whose mirrors were lost
         self.failure: OSError | None = None  # the list could not be changed: the node must end
         self.spindles: Final = Spindles(
             lambda folder: devices.class_of(folder, self.config.disk_classes) != devices.SSD
@@ -209,7 +211,7 @@ class Keeper:
         self._commit(first)
         return first
 
-    def record(self, places: tuple[Place, ...], lost: Mapping[Place, str]) -> None:
+    def record(self, places: tuple[Place, ...], lost: Mapping[Place, Message]) -> None:
         """Journal and rows are current in these places. Raises OSError."""
         with self._lock:
             if self.listed is None:
@@ -231,13 +233,13 @@ class Keeper:
             if self.listed is not None:
                 self._keep([path if path in self.current else self.current[0]])
 
-    def give_up(self, paths: Sequence[Path], why: str) -> None:
+    def give_up(self, paths: Sequence[Path], why: Message) -> None:
         """Take these mirrors out of the list. Raises OSError, also if no other one is left."""
         with self._lock:
             others = tuple(self.place_of(path) for path in self.current if path not in paths)
             self.record(others, dict.fromkeys(map(self.place_of, paths), why))
 
-    def unlist(self, path: Path, why: str) -> None:
+    def unlist(self, path: Path, why: Message) -> None:
         """Take out a disk that has lost the list, or the next failure would count as the second. Raises OSError."""
         with self._lock:
             if self.listed is not None and path in self.disks and path not in self.current:
@@ -247,7 +249,7 @@ class Keeper:
     def forgive(self, path: Path) -> None:
         """A lost mirror may be filled again."""
         with self._lock:
-            self.troubles = {other: why for other, why in self.troubles.items() if other != path}
+            self.troubles.forget(path)
 
     def _keep(self, mirrors: Sequence[Path], digests: dict[str, str] | None = None) -> None:
         assert self.listed is not None
@@ -292,11 +294,10 @@ class Keeper:
         self._new |= disks.keys() - one.disks.keys()
         return replace(one, disks=disks)
 
-    def note_loss(self, path: Path, why: str) -> None:
+    def note_loss(self, path: Path, why: Message) -> None:
         with self._lock:
-            if why not in (NOT_WANTED, INSTALLING) and path not in self.troubles:
-                log.error("a mirror of the metadata is out of service", path=str(path), why=why)
-                self.troubles = self.troubles | {path: why}
+            if why not in PLANNED and self.troubles.report(path, Event.FAULT, why):
+                log.error("a mirror of the metadata is out of service", path=str(path), why=str(why))
 
     # --- lists.Writer
 
@@ -403,7 +404,7 @@ class Keeper:
             if error.errno in SCARCE:  # no fault of a disk
                 raise error
         for place, error in failed.items():
-            self.note_loss(place, str(error))
+            self.note_loss(place, message_of(error))
         return [place for place in places if place not in failed]
 
 

@@ -17,13 +17,15 @@ from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
+from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.consensus.mirrors.mirror_set import MirrorDamaged, MirrorSet
 from mys3d.filesystem.durable import Folder
+from mys3d.messages import Message
 from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import starting
-from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
+from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.stamping import Stamper
 from mys3d.node.mirrors.starting import Start
 from mys3d.node.ownership import format_marks
@@ -84,7 +86,7 @@ class Metadata:
         finally:
             self.keeper.unlock()
 
-    def distrust(self, why: str) -> bool:
+    def distrust(self, why: Message) -> bool:
         """A damaged row has ended the node. True: its mirror is given up, and the next start reads another one."""
         return self._is_open and (self.mirrors.store.has_given_up_rows or self.mirrors.store.distrust(why))
 

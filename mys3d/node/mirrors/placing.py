@@ -20,6 +20,7 @@ from mys3d import limits
 from mys3d.audit.log import AuditLog
 from mys3d.blobs.identity import is_there
 from mys3d.config.cluster_settings import DiskTiering
+from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.consensus.mirrors.mirror_set import MirrorSet
 from mys3d.disks import devices
 from mys3d.duties.duty import NEVER, Duty
@@ -31,7 +32,7 @@ from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.audit_move import AuditMoving
-from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
+from mys3d.node.mirrors.keeper import Keeper
 from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
 from mys3d.ports import AppliedEntry, DirectoryUsage, Mirror, Mirrors, Ports
 from mys3d.registry import queries
@@ -144,16 +145,17 @@ class Placing:
         would be the second.
         """
         keeper, current = self._keeper, [path for path in self._current() if path != self._filling]
-        troubles = dict(keeper.troubles) if len(current) < self._wanted_count else {}
-        if self._uses_home and (self._is_home_empty or self._home in keeper.troubles):
-            troubles[self._home] = keeper.troubles.get(self._home, str(self._why_empty))
+        causes = keeper.troubles.causes()
+        troubles = dict(causes) if len(current) < self._wanted_count else {}
+        if self._uses_home and (self._is_home_empty or self._home in causes):
+            troubles[self._home] = causes.get(self._home, self._why_empty)
         paths = dict.fromkeys([*current, *filter(None, [self._filling]), *troubles])
         each = [
             Mirror(
                 str(path),
                 self._disks.get(path, ()),
                 path in current,
-                troubles.get(path, "") * (path not in current),
+                str(troubles.get(path, "")) * (path not in current),
                 self._classes.get(path, ""),
             )
             for path in paths
@@ -411,7 +413,7 @@ class Placing:
         """Give up mirrors that have left the list, because a small file could not be written there."""
         for place in self._mirrors.places:
             if place not in self._keeper.places and place in self._mirrors.places:
-                await self._mirrors.drop(place, "it has left the list")
+                await self._mirrors.drop(place, Message("metadata_disks.lost-unlisted"))
 
     async def _unlist_exchanged(self) -> None:
         """A disk that was exchanged between two looks lacks the list, so the next failure would count as the second."""
@@ -429,13 +431,13 @@ class Placing:
             if error is not None:  # its disk was unmounted or exchanged since it was listed
                 why = Message("metadata_disks.not-made", path=path, cause=message_of(error))
                 if isinstance(error, FileNotFoundError):  # one that is only slow still has the list
-                    await trio.to_thread.run_sync(self._keeper.unlist, path, str(why))
+                    await trio.to_thread.run_sync(self._keeper.unlist, path, why)
                 raise Unavailable(why) from error
             await self._mirrors.add(self._keeper.place_of(path))
             await self._unlist_exchanged()  # before this mirror counts
         except Unavailable as error:
             if self._mirrors.places == sources:  # else it failed because its source did
-                await trio.to_thread.run_sync(self._keeper.note_loss, path, str(error))
+                await trio.to_thread.run_sync(self._keeper.note_loss, path, message_of(error))
             raise
         finally:
             self._filling = None

@@ -130,16 +130,16 @@ class Stamper:
                 raise
             return bool(before)
 
-    def objection(self, folder: Path) -> str:
-        """Why this node must not write to a blob directory. Empty: it may. Raises OSError."""
+    def objection(self, folder: Path) -> Message | None:
+        """Why this node must not write to a blob directory. None: it may. Raises OSError."""
         directory = probe(folder)
         if directory is not None and str(folder) in self.history.distrusted:
-            return str(Message("blobs.distrusted", path=folder))
+            return Message("blobs.distrusted", path=folder)
         if directory is None or self._is_of_stranger(directory.stamp):
-            return ""
+            return None
         if objections.conflicts_with(self.history, [directory]):
-            return str(Message("blobs.of-other-copy", path=folder))
-        return ""
+            return Message("blobs.of-other-copy", path=folder)
+        return None
 
     def has_unknown_writes(self, folder: Path) -> bool:
         """A stamp lags behind the last writes of a crashed run, but the list of a mirror does not."""
@@ -209,7 +209,7 @@ class Stamper:
         places = self._keeper.current
         self._keeper.spindles.wake(places)
         histories = at_once([partial(stamps.read_history, place) for place in places], limits.mirror_files_seconds)
-        why, mark = "it was replaced by a copy while this node was running", self.history.lineage.mark
+        why, mark = Message("metadata_disks.lost-to-copy"), self.history.lineage.mark
         pairs = zip(places, histories, strict=True)
         replaced = [place for place, found in pairs if isinstance(found, History) and not found.lineage.contains(mark)]
         if len(replaced) == len(places):

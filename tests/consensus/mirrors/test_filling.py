@@ -15,6 +15,7 @@ from mys3d.consensus.mirrors import filling as mirror_filling
 from mys3d.consensus.mirrors.filling import Filling
 from mys3d.consensus.mirrors.mirror_set import Place
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from tests.consensus.mirrored import failing, rows_at, rows_of
 
 STEPS = ("prepare", "copy_rows", "open_rows", "copy_journal", "finish")
@@ -49,7 +50,7 @@ async def test_a_new_mirror_has_what_was_written_between_all_steps(one, monkeypa
         before(monkeypatch, name, write)
     (one.a.journal / "incarnation").write_bytes(b"mine")
     await one.set.add(one.b)
-    await one.set.drop(one.a, "asked")
+    await one.set.drop(one.a, verbatim("asked"))
     assert rows_of(one.store.reader()) == rows_at(one.last)
     assert sorted(os.listdir(one.b.journal)) == sorted(os.listdir(one.a.journal))
     one.append()
@@ -57,7 +58,7 @@ async def test_a_new_mirror_has_what_was_written_between_all_steps(one, monkeypa
 
 
 async def test_only_files_of_a_journal_and_a_registry_are_removed_from_the_place(two):
-    await two.set.drop(two.b, "asked")
+    await two.set.drop(two.b, verbatim("asked"))
     two.append(floor=5)
     kept = [two.b.journal / "notes.log", two.b.registry / "damaged-1"]
     for path in (*kept, two.b.journal / "install", two.b.journal / "00000000000000ff.log"):

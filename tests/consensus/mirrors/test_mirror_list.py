@@ -8,6 +8,7 @@ import pytest
 from mys3d.consensus.mirrors.mirror_list import MirrorList, Place, is_fault_of_disk
 from mys3d.consensus.store_faults import again, fault_of
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from tests.consensus.mirrored import failing
 
 A, B, C = (Place(Path(name, "journal"), Path(name, "registry")) for name in "abc")
@@ -35,10 +36,14 @@ def test_the_last_mirror_is_never_lost():
     records = []
     mirrors = MirrorList([A, B], lambda *record: records.append(record))
     a, b = mirrors.current
-    assert mirrors.lose(a, "broken") and mirrors.lose(a, "again") and not mirrors.lose(b, "broken too")
+    assert (
+        mirrors.lose(a, verbatim("broken"))
+        and mirrors.lose(a, verbatim("again"))
+        and not mirrors.lose(b, verbatim("broken too"))
+    )
     mirrors.record_losses()
     mirrors.record_losses()
-    assert records == [((B,), {A: "broken"})]
+    assert records == [((B,), {A: verbatim("broken")})]
 
 
 def test_a_loss_during_a_record_is_recorded_too():
@@ -46,18 +51,18 @@ def test_a_loss_during_a_record_is_recorded_too():
 
     def record(places, lost):
         records.append((places, dict(lost)))
-        mirrors.lose(b, "meanwhile")
+        mirrors.lose(b, verbatim("meanwhile"))
 
     mirrors = MirrorList([A, B, C], record)
     a, b, _ = mirrors.current
-    mirrors.lose(a, "first")
+    mirrors.lose(a, verbatim("first"))
     mirrors.record_losses()
-    assert records == [((B, C), {A: "first"}), ((C,), {B: "meanwhile"})]
+    assert records == [((B, C), {A: verbatim("first")}), ((C,), {B: verbatim("meanwhile")})]
 
 
 def test_a_loss_that_could_not_be_recorded_stays_due():
     mirrors = MirrorList([A, B], failing())
-    mirrors.lose(mirrors.current[0], "broken")
+    mirrors.lose(mirrors.current[0], verbatim("broken"))
     for _ in range(2):
         with pytest.raises(OSError, match="Input/output"):
             mirrors.record_losses()
@@ -66,6 +71,6 @@ def test_a_loss_that_could_not_be_recorded_stays_due():
 def test_no_job_begins_on_a_lost_mirror():
     mirrors = MirrorList([A, B], failing())
     lost = mirrors.current[0]
-    mirrors.lose(lost, "broken")
+    mirrors.lose(lost, verbatim("broken"))
     with pytest.raises(Unavailable, match="broken"):
         mirrors.on(lost, failing())

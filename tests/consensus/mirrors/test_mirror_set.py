@@ -10,6 +10,7 @@ from mys3d import limits
 from mys3d.consensus.machine import MACHINE
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from mys3d.registry import keys, queries
 from mys3d.registry.codec import RowDamaged
 from tests.blobs.machine import until
@@ -18,10 +19,10 @@ from tests.consensus.mirrored import Refusing, rows_of
 
 
 async def test_a_dropped_mirror_is_recorded_and_closed_and_the_last_one_stays(two):
-    await two.set.drop(two.a, "it is removed")
+    await two.set.drop(two.a, verbatim("it is removed"))
     assert two.lost == {two.a: "it is removed"} and two.alone(two.a).entries[-1][1] == 5
     with pytest.raises(Unavailable, match="only one"):
-        await two.set.drop(two.b, "this one too")
+        await two.set.drop(two.b, verbatim("this one too"))
     two.append()
     two.assert_whole(two.b)
 
@@ -41,7 +42,7 @@ async def test_one_journal_is_put_aside_and_a_new_one_is_loaded(two):
     two.disk.close()
     with pytest.raises(Unavailable, match="not in use"):
         await two.set.add(two.c)
-    two.set.keep_only(two.b, "the node begins another journal")
+    two.set.keep_only(two.b, verbatim("the node begins another journal"))
     shutil.rmtree(two.b.journal)
     assert two.listed == (two.b,) and len(two.set.journal().load().entries) == 1
 

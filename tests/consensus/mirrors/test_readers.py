@@ -4,6 +4,7 @@ import pytest
 
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from tests.consensus.mirrored import END, Refusing, rows_at, rows_of
 
 
@@ -70,10 +71,10 @@ async def test_a_snapshot_keeps_its_moment_on_the_next_mirror(three, reverse):
 
 async def test_an_open_snapshot_does_not_keep_a_lost_mirror_from_being_filled_again(two):
     with two.store.snapshot() as frozen:
-        await two.set.drop(two.a, "asked")
+        await two.set.drop(two.a, verbatim("asked"))
         await two.set.add(two.a)
         two.append()
         assert rows_of(frozen) == rows_at(5)
-        await two.set.drop(two.b, "asked")
+        await two.set.drop(two.b, verbatim("asked"))
         with pytest.raises(Unavailable, match="are lost"):
             frozen.get(b"last")

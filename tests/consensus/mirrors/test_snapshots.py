@@ -7,6 +7,7 @@ import pytest
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.segments import Install
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from tests.consensus.mirrored import batch, rows_at, rows_of
 from tests.consensus.test_generations import copy, receive
 
@@ -81,7 +82,7 @@ async def test_a_temporary_file_is_on_one_mirror_and_ends_with_it(two):
     file = two.store.scratch()
     file.append(b"entries")
     assert file.read(2, 5) == b"tri"
-    assert two.store.distrust("a row is damaged")
+    assert two.store.distrust(verbatim("a row is damaged"))
     file.close()
     other = two.store.scratch()
     other.append(b"more")

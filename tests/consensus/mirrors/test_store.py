@@ -8,6 +8,7 @@ import trio
 from mys3d import limits
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
 from mys3d.registry.queries import applied
 from tests.consensus.mirrored import Refusing, batch, rows_at, rows_of, work
 
@@ -32,7 +33,7 @@ def rot(machine, place):
 
 async def test_one_mirror_is_read_without_anything_in_between(one):
     assert one.store.reader() is one.mirror(one.a).store.reader()
-    assert not one.store.distrust("a row")
+    assert not one.store.distrust(verbatim("a row"))
 
 
 @pytest.mark.parametrize("stops", [(7, 10), (4, 7, 8, 9, 10)])
@@ -56,7 +57,7 @@ async def test_losing_the_only_mirror_that_is_not_ahead_opens_the_registry_again
     two.set_rows(two.b, 2)
     refusing(two.start(), two.b, BROKEN, "get")
     with pytest.raises(Unavailable, match="only one that is up to date"):
-        await two.set.drop(two.b, "asked")
+        await two.set.drop(two.b, verbatim("asked"))
     with pytest.raises(StoreStuck):
         two.store.reader().get(b"last")
     assert isinstance(two.store.damage, StoreStuck)
@@ -192,12 +193,14 @@ async def test_several_reports_of_one_damaged_row_cost_one_mirror(three, autojum
     notes = []
     three.store.on_written = notes.append
     with three.store.snapshot() as first, three.store.snapshot() as second:
-        assert three.store.distrust("a row", first) and three.store.distrust("a row")
+        assert three.store.distrust(verbatim("a row"), first) and three.store.distrust(verbatim("a row"))
         await trio.sleep(limits.mirror_trust_seconds)
-        assert three.store.distrust("a row", second)
+        assert three.store.distrust(verbatim("a row"), second)
     assert three.set.places == (three.b, three.c) and notes == [None]
     await trio.sleep(limits.mirror_trust_seconds)
-    assert three.store.distrust("another row") and not three.store.distrust("a third", three.store.reader())
+    assert three.store.distrust(verbatim("another row")) and not three.store.distrust(
+        verbatim("a third"), three.store.reader()
+    )
     three.assert_whole(three.c)
 
 

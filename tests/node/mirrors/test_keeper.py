@@ -12,13 +12,13 @@ import msgspec
 import pytest
 
 from mys3d import limits
+from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.errors import Unproven
 from mys3d.filesystem.durable import write_aside
 from mys3d.node.identity import founding, rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors import keeper as keeper_module
-from mys3d.node.mirrors.keeper import NOT_WANTED
 from mys3d.node.mirrors.placing import tolerated_in_cluster
 from mys3d.node.world import MachineClock, MachineEntropy
 

@@ -13,6 +13,7 @@ from mys3d.consensus.mirrors.filling import Filling
 from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
 from mys3d.disks import devices
 from mys3d.errors import Rejected, Unavailable
+from mys3d.messages import verbatim
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.placing import Placing, Site, chosen
@@ -145,7 +146,7 @@ async def test_a_disk_that_fails_while_it_is_filled_keeps_no_mirror(make_box, mo
         filled = fail_during_next_filling(node, box.disks[failing], monkeypatch)
         # A filling that begins before the loss is noted never enters the list. That mirror is closed, but not wiped.
         async with node.placing._looking:
-            await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), "it hung")
+            await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), verbatim("it hung"))
         await until(filled.is_set)
         await until(lambda: current(node) == {box.places[1 - failing]})
         await until(lambda: not (box.places[failing] / "cluster.key").exists())

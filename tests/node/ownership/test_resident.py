@@ -17,6 +17,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.nodes import read_node, running_nodes
 from mys3d.config import BlobsFolder
 from mys3d.config.sources import NODE_FILE
+from mys3d.messages import verbatim
 from mys3d.node.identity.known_directories import remember
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.ownership import resident, survey
@@ -94,7 +95,7 @@ def test_a_note_that_the_node_does_not_keep_leads_nowhere(make_box, tmp_path) ->
     keeper, state = serving(box), box.config.state
     assert held_place(box.disks[2], state) == box.places[0]
     assert held_place(box.disks[2], shutil.copytree(state, tmp_path / "former")) is None
-    keeper.give_up([box.places[0]], "it hangs")
+    keeper.give_up([box.places[0]], verbatim("it hangs"))
     keeper.describe(box.places[1:], 1, 2, uses_home=False)
     assert [held_place(disk, state) for disk in box.disks] == [None, box.places[1], box.places[1]]
 
@@ -122,7 +123,7 @@ def test_the_files_stay_in_memory_when_one_is_replaced_and_until_the_node_stops(
 def test_a_mirror_that_is_given_up_no_longer_leads_to_the_node(make_box) -> None:
     box = make_box(3)
     keeper = serving(box)
-    keeper.give_up([box.places[0]], "it hangs")
+    keeper.give_up([box.places[0]], verbatim("it hangs"))
     assert [is_held(place) for place in box.places] == [False, True, False]
     assert survey.best_place(box.disks[0], box.config.state) == box.places[1]
     keeper.close()
@@ -135,7 +136,7 @@ def test_a_mirror_is_given_up_although_closing_its_files_hangs(make_box, monkeyp
     with monkeypatch.context() as patched:
         patched.setattr(resident, "hold", lambda _: [hanging])
         keeper = serving(box)
-    keeper.give_up([box.places[0]], "it hangs")
+    keeper.give_up([box.places[0]], verbatim("it hangs"))
     assert not closed
     assert is_held(box.places[1])
     responds.set()
