@@ -147,6 +147,12 @@ def test_only_the_package_disks_decides_the_state_of_a_directory() -> None:
     assert modules_outside_disks_with(deciding) == set(), "report an event to the Status of the directory"
 
 
+def test_a_running_node_asks_only_its_local_disks_for_identity_and_class() -> None:
+    """The exceptions compare a path that an operator has typed with the disks of the system."""
+    asking = modules_outside_disks_with(r"devices(?:\.| import .*)(?:disk_of|is_rotational)\b(?!`)")
+    assert asking == {"mys3d/admin/topology/disk_changes.py", "mys3d/backup/directories.py"}
+
+
 def pages_for(module: Path) -> list[Path]:
     """Where the tests of a module may be."""
     folder = ROOT / "tests" / module.relative_to(PACKAGE).parent

@@ -73,7 +73,7 @@ class Depot:
         self.name = DirectoryId(self.id.hex())  # as plans name it
         self.own_disk = disk
         self.disk = disk  # also that of other directories with which it has a drive in common
-        self.disk_class = disk_class  # as `devices.class_of`
+        self.disk_class = disk_class  # as `LocalDisks.class_of`
         self.is_hard_disk = disk_class == devices.HDD
         self.capacity_bytes = capacity_bytes  # its weight; None: the size of its file system
         space = directory.space()

@@ -11,14 +11,15 @@ from typing import Final
 
 from mys3d.blobs import identity
 from mys3d.disks import devices
+from mys3d.disks.local import LocalDisks
 from mys3d.filesystem.durable import exists, write_aside
 
 MARKER: Final = ".whole-drive"
 
 
-def disk_of_directory(folder: Path, declared: devices.Declared, *, is_new_node: bool = True) -> str:
+def disk_of_directory(folder: Path, local: LocalDisks, *, is_new_node: bool = True) -> str:
     """Name the disk of an existing directory, or of one that would be created there. Raises OSError."""
-    disk = devices.declared_disk_of(folder, declared)
+    disk = local.disk_of(folder)
     whole = devices.with_all_namespaces(disk)
     is_whole = whole == disk or (exists(folder / MARKER) if identity.is_there(folder) else is_new_node)
     return whole if is_whole else disk

@@ -34,7 +34,7 @@ from mys3d.blobs.tiers import Tiers
 from mys3d.blobs.volume import DiskCalls
 from mys3d.blobs.writer import Job, Writer
 from mys3d.config import BlobsFolder
-from mys3d.disks import devices
+from mys3d.disks.local import LocalDisks
 from mys3d.disks.spindles import Spindles
 from mys3d.errors import Damaged, Unavailable
 from mys3d.filesystem.durable import Files
@@ -69,8 +69,7 @@ class BlobStore:
         calls: DiskCalls | None = None,
         space: Callable[[Path], Space] = measure,
         disk_of: Callable[[Path], str] | None = None,
-        drives: devices.Declared = (),
-        disk_classes: devices.Classes = (),
+        local_disks: LocalDisks | None = None,  # None: nothing is declared
         metadata_class: str = "",
         other_node_at: Callable[[Path], str] = lambda _: "",
         monotonic: Callable[[], float] = time.monotonic,
@@ -85,16 +84,16 @@ class BlobStore:
         `copies_count`, `mirrors_count`: as for `Disks.want`. `capacity_bytes`: how much all directories together may
         hold, with all copies. None: as much as fits on their disks.
         """
-        calls = calls or DiskCalls()
+        calls, local = calls or DiskCalls(), local_disks or LocalDisks()
         hardware = Hardware(
             calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0),
             space,
-            disk_of or (lambda path: disk_of_directory(path, drives, is_new_node=self._depots.is_new_node())),
+            disk_of or (lambda path: disk_of_directory(path, local, is_new_node=self._depots.is_new_node())),
             other_node_at,
             monotonic,
             volumes_open_max,
             capacity_bytes,
-            lambda path: devices.class_of(path, disk_classes),
+            local.class_of,
             metadata_class,
         )
         self._folders, self._roster, self._data = tuple(folders), roster, data

@@ -60,14 +60,9 @@ def disk_of(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> str:
     return f"zfs-{mount.source.partition('/')[0]}" if mount.kind == "zfs" else f"{mount.kind}-{mount.device}"
 
 
-def declared_disk_of(path: Path, declared: Declared) -> str:
-    """As `disk_of`, with the drives of the nearest declared path around `path`. Raises OSError.
-
-    The detected name stays a part, so a declaration never separates what is known to be one device.
-    """
-    around = [each for each in declared if is_within(path, each[0])]
-    _, names = max(around, key=lambda each: len(each[0].parts), default=(path, ()))
-    return _JOINT.join(sorted({*disk_of(path).split(_JOINT), *(_DECLARED + name for name in names)}))
+def with_declared(disk: str, names: Iterable[str]) -> str:
+    """Extend the name of a disk by the operator's names for its drives."""
+    return _JOINT.join(sorted({*disk.split(_JOINT), *(_DECLARED + name for name in names)}))
 
 
 def is_within(path: Path, outer: Path) -> bool:
@@ -127,27 +122,6 @@ def is_rotational(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) ->
     """True if `path` is known to lie on a hard disk. Raises OSError."""
     drives = _drives_of(*_file_system_of(path, mounted), system)
     return any(_text_of(system / "class" / "block" / drive / "queue" / "rotational") == "1" for drive in drives)
-
-
-def class_of(path: Path, declared: Classes = ()) -> str:
-    """SSD or HDD, as the nearest declared path around `path` says, or else the system.
-
-    Empty: it is not known, as below ZFS, FUSE and network file systems, or the disk does not respond.
-    """
-    try:
-        if around := [each for each in declared if is_within(path, each[0])]:
-            return max(around, key=lambda each: len(each[0].parts))[1]
-        if is_rotational(path):
-            return HDD
-        disk = disk_of(path)
-    except OSError:  # the caller meets this error when it uses the path
-        return ""
-    return "" if has_unknown_drives(disk) or disk.startswith("zfs-") else SSD
-
-
-def slowest(classes: Iterable[str]) -> str:
-    """The class of something that lies on all of these disks."""
-    return max(classes, key=(SSD, "", HDD).index)
 
 
 def merged(names: Iterable[str]) -> dict[str, str]:

@@ -34,7 +34,7 @@ class DirectoryUsage:
     shards_count: int = 0  # of erasure-coded blobs; `blobs_count` does not include them
     shard_bytes: int = 0  # the part of `held_bytes` that they take
     mount_point: str = ""  # of its file system when it was opened; empty: it is not known
-    disk_class: str = ""  # "ssd" or "hdd" (`devices.class_of`); empty: it is not known
+    disk_class: str = ""  # "ssd" or "hdd" (`LocalDisks.class_of`); empty: it is not known
 
     @property
     def is_hard_disk(self) -> bool:

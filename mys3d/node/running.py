@@ -22,7 +22,7 @@ from mys3d.consensus.consensus import StoreAhead
 from mys3d.consensus.identity import JournalForgot, VoteRenounced
 from mys3d.consensus.segments import JournalDamaged, JournalForeign
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
-from mys3d.disks import devices
+from mys3d.disks.local import THIS_HOST, Host
 from mys3d.errors import Unavailable
 from mys3d.messages import verbatim
 from mys3d.node.identity import founding, rebirth, rejoining
@@ -118,7 +118,7 @@ def _find_empty_directory(config: NodeConfig) -> NodeConfig | None:
     return None
 
 
-async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -> None:
+async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None, host: Host = THIS_HOST) -> None:
     """Run until `stop`, with a new registry or a new journal whenever the old one cannot be trusted.
 
     Shielded, so that a cancellation becomes a graceful shutdown.
@@ -127,7 +127,7 @@ async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) ->
         attempts = StartAttempts(config)
         while not stop.is_set():
             try:
-                end = await _lived(config, stop, on_ready, attempts)
+                end = await _lived(config, stop, on_ready, attempts, host)
             except (OSError, Unavailable, ExceptionGroup) as error:
                 if not attempts.may_repeat(error):
                     raise
@@ -142,13 +142,13 @@ async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) ->
 
 
 async def _lived(
-    config: NodeConfig, stop: trio.Event, on_ready: Ready | None, attempts: StartAttempts
+    config: NodeConfig, stop: trio.Event, on_ready: Ready | None, attempts: StartAttempts, host: Host
 ) -> Amends | None:
     """Run once. Returns what must be done before the next run: replace the rows or the journal."""
     amends: list[Amends] = []
     start = await trio.to_thread.run_sync(starting.choose, config)
     attempts.is_over |= start.found is None  # it has no other mirror to turn to
-    metadata = Metadata(start)
+    metadata = Metadata(start, host)
     try:
         try:
             await trio.to_thread.run_sync(metadata.open)
@@ -179,7 +179,7 @@ async def _lived(
 
 
 def _blobs_of(metadata: Metadata) -> BlobStore:
-    config, listed = metadata.config, metadata.keeper.listed
+    config, listed, local = metadata.config, metadata.keeper.listed, metadata.keeper.local_disks
     folders = [config.data, config.registry_path]
     return BlobStore(
         config.blobs,
@@ -194,11 +194,11 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
         other_node_at=partial(finding.other_node_at, metadata.identity.node),
         volumes_open_max=descriptors.volumes(),
         capacity_bytes=config.capacity_bytes,
-        drives=config.drives,
-        disk_classes=config.disk_classes,
-        metadata_class=devices.slowest(devices.class_of(folder, config.disk_classes) for folder in folders),
+        local_disks=local,
+        metadata_class=local.class_of(*folders),
+        monotonic=local.host.monotonic,
         direct_writes=config.direct_writes,
-        spindles=metadata.keeper.spindles,
+        spindles=local.spindles,
     )
 
 

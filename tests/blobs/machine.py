@@ -16,6 +16,7 @@ from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
+from mys3d.disks.local import LocalDisks
 from mys3d.filesystem import durable
 from mys3d.limits import MIB
 from mys3d.messages import verbatim
@@ -80,7 +81,7 @@ class Machine:
             calls=DiskCalls(sync=self._sync),
             space=self._space,
             disk_of=self.disk_of,
-            disk_classes=((self.root, self.disk_class), *self.classes.items()),
+            local_disks=LocalDisks((), ((self.root, self.disk_class), *self.classes.items())),
             monotonic=lambda: self.now,
             **more,
         )

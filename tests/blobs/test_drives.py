@@ -7,6 +7,7 @@ import pytest
 from mys3d.blobs.drives import MARKER
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.disks import devices
+from mys3d.disks.local import LocalDisks
 from mys3d.filesystem import durable
 
 NAMESPACES = ("nvme0n1", "nvme0n2")
@@ -24,7 +25,7 @@ async def copies_count(root: Path, names: str = "") -> int:
     """Of a start that wants two. `names`: a declared drive for each namespace."""
     paths = [root / name for name in NAMESPACES]
     drives = [(path, (name,)) for path, name in zip(paths, names, strict=False)]
-    async with BlobStore(list(map(Folder, paths)), b"c" * 16, copies_count=2, drives=drives) as blobs:
+    async with BlobStore(list(map(Folder, paths)), b"c" * 16, copies_count=2, local_disks=LocalDisks(drives)) as blobs:
         assert blobs.usage().is_writable
         return blobs.usage().copies_count
 

@@ -8,8 +8,6 @@ import pytest
 
 from mys3d.disks import devices
 from mys3d.disks.devices import (
-    class_of,
-    declared_disk_of,
     disk_of,
     file_system_number,
     has_unknown_drives,
@@ -145,16 +143,6 @@ def test_a_namespace_stands_for_all_of_its_drive(tmp_path: Path, monkeypatch: py
     assert with_all_namespaces("drive-a+nvme0n2") == "drive-a+nvme0n2"
 
 
-def test_the_nearest_declaration_adds_to_the_detected_disk(tmp_path: Path) -> None:
-    (tmp_path / "pool").mkdir()
-    (tmp_path / "link").symlink_to("pool")
-    declared = [(tmp_path / "pool", ("a", "b")), (tmp_path, ("c",))]
-    for name, drives in (("pool/blobs", "drive-a+drive-b"), ("link/blobs", "drive-a+drive-b"), ("pool2", "drive-c")):
-        assert declared_disk_of(tmp_path / name, declared).split("+") == sorted(
-            f"{drives}+{disk_of(tmp_path)}".split("+")
-        )
-
-
 def test_volumes_that_share_a_drive_get_one_name() -> None:
     names = merged(["sda", "sdc", "sdd", "sda+sdb", "sdb+sdc"])
     assert names == dict.fromkeys(["sda", "sdc", "sda+sdb", "sdb+sdc"], "sda+sdb+sdc") | {"sdd": "sdd"}
@@ -214,21 +202,6 @@ def test_a_link_does_not_hide_a_missing_disk(tables: tuple[Path, Path], tmp_path
 def test_a_system_without_tables_misses_nothing(tmp_path: Path) -> None:
     assert missing_mount(Path("/srv/s3"), tmp_path / "absent", tmp_path / "absent") is None
     assert mount_of(Path("/srv/s3"), tmp_path / "absent") == Path("/")
-
-
-@pytest.mark.parametrize(
-    ("disk", "rotates", "found"),
-    [("sda", True, "hdd"), ("nvme0n1", False, "ssd"), ("zfs-tank", False, ""), ("nfs-0:50", False, "")],
-)
-def test_the_class_of_a_disk_is_known_only_if_its_drives_are(monkeypatch, disk: str, rotates: bool, found: str) -> None:
-    monkeypatch.setattr("mys3d.disks.devices.disk_of", lambda _: disk)
-    monkeypatch.setattr("mys3d.disks.devices.is_rotational", lambda _: rotates)
-    assert class_of(Path("/mnt/a/blobs"), [(Path("/mnt/b"), "hdd")]) == found
-
-
-def test_the_nearest_declared_class_applies() -> None:
-    declared = [(Path("/mnt/a"), "ssd"), (Path("/mnt"), "hdd")]
-    assert [class_of(Path(path), declared) for path in ("/mnt/a/blobs", "/mnt/ab")] == ["ssd", "hdd"]
 
 
 def test_too_many_open_files_do_not_make_a_volume_a_disk_of_its_own(tmp_path: Path, monkeypatch) -> None:

@@ -39,7 +39,9 @@ from mys3d.consensus.mirrors.journal import MirroredJournal
 from mys3d.consensus.mirrors.threads import Worker
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
-from mys3d.disks import devices, spindles
+from mys3d.disks import devices
+from mys3d.disks.local import Host
+from mys3d.filesystem.durable import nearest_existing
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.node import life, running
@@ -143,6 +145,20 @@ class SimulatedCalls(volume.DiskCalls):
     direct_block_bytes: object = _direct_block_bytes_at
 
 
+class SimulatedHost(Host):
+    """Each simulated file system is a drive."""
+
+    def disk_of(self, path: Path) -> str:
+        number = machine.OS.stat(nearest_existing(path)).st_dev
+        return f"sim-{os.major(number)}-{os.minor(number)}"
+
+    def is_rotational(self, path: Path) -> bool:
+        return machine.disk_of(path).is_rotational
+
+    def monotonic(self) -> float:
+        return trio.current_time()
+
+
 @dataclass
 class Patches:
     """What was exchanged, to be put back in reverse order."""
@@ -211,7 +227,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         patches.set(Index, "forget", _told_of(Index.forget))
         for holder, name, wrap in PROMISING:
             patches.set(holder, name, wrap(getattr(holder, name)))
-        _hide_real_devices(patches)
+        _hide_real_mounts(patches)
         patches.set(resident, "hold", lambda _: [])  # a simulated file cannot be mapped
         patches.set(identities, "_check_certificate", lambda _: None)
         for module, functions in ((pki, papers.PKI), (cluster_keys, papers.ENVELOPES)):
@@ -220,10 +236,6 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         patches.set(store, "refuse_strange_records", lambda *_: None)  # simulated rows have no MANIFEST
         patches.set(store, "_guard_unnamed_files", lambda *_: None)
         patches.set(FileDisk, "peek_first_index", lambda _: None)  # which is all that it is compared with
-        patches.set(
-            BlobStore.__init__, "__kwdefaults__", {**BlobStore.__init__.__kwdefaults__, "monotonic": trio.current_time}
-        )
-        _play_spin_ups(patches)
         patches.set(_run, "_ALLOW_DETERMINISTIC_SCHEDULING", True)
         patches.set(_run, "_r", Random(seed))
         yield patches
@@ -234,16 +246,8 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         rocks.ON_WRITE.clear()
 
 
-def _play_spin_ups(patches: Patches) -> None:
-    can_sleep, _, touch = spindles.Spindles.__init__.__defaults__
-    patches.set(spindles.Spindles.__init__, "__defaults__", (can_sleep, trio.current_time, touch))
-    patches.set(spindles, "threading", threads.WakingThreading())
-
-
-def _hide_real_devices(patches: Patches) -> None:
+def _hide_real_mounts(patches: Patches) -> None:
     patches.set(devices, "_text_of", lambda _: "")  # the tables of the real machine say nothing about these
-    patches.set(devices, "has_unknown_drives", lambda _: False)  # each simulated file system is a drive
-    patches.set(devices, "is_rotational", lambda path: machine.disk_of(path).is_rotational)
     patches.set(space, "_file_system_of", lambda _, mounted: (mounted[0], ""))  # no cache outlasts a seed
 
 

@@ -8,6 +8,7 @@ keeps its promises. A mutant that survives fifty seeds says that the hunter look
 from collections.abc import Callable, Sequence, Set
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -26,7 +27,7 @@ from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.mirrors.mirror_list import MirrorList
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.raft import Raft
-from mys3d.disks import devices
+from mys3d.disks.local import LocalDisks
 from mys3d.duties.erasure import converter
 from mys3d.duties.erasure.converter import Batch, Converter
 from mys3d.duties.gc import candidates, collector, snapshot_sweeping, surplus
@@ -378,8 +379,12 @@ def one_mirror_synced(stack: ExitStack) -> None:
 
 @mutant("two directories on one disk count as two disks", "two-disks")
 def two_copies_on_one_disk(stack: ExitStack) -> None:
-    real = devices.disk_of
-    stack.enter_context(patch.object(devices, "disk_of", lambda path: real(path) + "-twin" * ("twin" in path.parts)))
+    real = LocalDisks.disk_of
+
+    def disk_of(self: LocalDisks, path: Path) -> str:
+        return real(self, path) + "-twin" * ("twin" in path.parts)
+
+    stack.enter_context(patch.object(LocalDisks, "disk_of", disk_of))
 
 
 @mutant("a node starts from any mirror that its list names", "four-disks")

@@ -32,6 +32,7 @@ from tests.simulation import papers
 from tests.simulation.checks import Laws
 from tests.simulation.files import Disk, File, PowerCut, Trouble
 from tests.simulation.hardware import Hardware
+from tests.simulation.install import SimulatedHost
 from tests.simulation.machine import DISKS, ROOT, SimulatedPath
 from tests.simulation.network import Endpoint, Link, Network
 from tests.simulation.profiles import Profile
@@ -258,7 +259,7 @@ class SimulatedNode:
         return None
 
     async def _run(self) -> None:
-        await running._live(self.config, self.stop, None)
+        await running._live(self.config, self.stop, None, SimulatedHost())
 
     def began_to_serve(self, services: Services) -> None:
         self.services = services

@@ -198,16 +198,6 @@ class SimulatedTime:
             parking.wait_until(lambda: False, "the end of a sleep", max(seconds, PARKED_SECONDS))
 
 
-class SimulatedThreading:
-    """Module `threading`."""
-
-    Lock = staticmethod(partial(parking.Lock, lambda: HERE.get().disk.threads))
-    RLock = staticmethod(partial(parking.RLock, lambda: HERE.get().disk.threads))
-
-    def __getattr__(self, name: str) -> object:
-        return getattr(threading, name)
-
-
 class _Event:
     """`threading.Event`."""
 
@@ -227,13 +217,18 @@ class _Event:
         return self._is_set
 
 
-class WakingThreading(SimulatedThreading):
-    """Module `threading` in `disks.spindles`, which starts threads of its own."""
+class SimulatedThreading:
+    """Module `threading`."""
 
+    Lock = staticmethod(partial(parking.Lock, lambda: HERE.get().disk.threads))
+    RLock = staticmethod(partial(parking.RLock, lambda: HERE.get().disk.threads))
     Event = _Event
 
     def Thread(self, target: Callable[[], None], **_: object) -> SimpleNamespace:
         return SimpleNamespace(start=partial(Worker().submit, target))
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(threading, name)
 
 
 class LoopCommitter(Committer):

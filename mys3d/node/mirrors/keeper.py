@@ -23,8 +23,7 @@ from mys3d.blobs.volume import SCARCE
 from mys3d.config.sources import IDENTITY_NAME, NODE_FILE
 from mys3d.consensus.mirrors.mirror_list import PLANNED
 from mys3d.consensus.mirrors.mirror_set import Place
-from mys3d.disks import devices
-from mys3d.disks.spindles import Spindles
+from mys3d.disks.local import THIS_HOST, Host, LocalDisks
 from mys3d.disks.states import Event
 from mys3d.disks.status import Outages
 from mys3d.errors import Unavailable, message_of
@@ -48,16 +47,15 @@ _ID_BYTES: Final = 8
 class Keeper:
     """Implements durable.Files, lists.Writer, and the `Record` of consensus.mirrors. For any thread."""
 
-    def __init__(self, start: Start) -> None:
+    def __init__(self, start: Start, host: Host = THIS_HOST) -> None:
         self.config: Final = start.config
         self.listed: MirrorList | None = None  # None: the node keeps no list
         self.is_new_node: Final = not any(each.roster for each in start.survey.own)  # it has never had blobs
         self.current = start.mirrors  # the mirrors in the list
         self.troubles: Final = Outages()  # the places whose mirrors were lost
         self.failure: OSError | None = None  # the list could not be changed: the node must end
-        self.spindles: Final = Spindles(
-            lambda folder: devices.class_of(folder, self.config.disk_classes) != devices.SSD
-        )
+        self.local_disks: Final = LocalDisks(self.config.drives, self.config.disk_classes, host)
+        self.spindles: Final = self.local_disks.spindles
         self._start: Final = start
         self._lock: Final = threading.RLock()
         self._places: Final = Locks()

@@ -19,6 +19,7 @@ from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.consensus.mirrors.mirror_set import MirrorDamaged, MirrorSet
+from mys3d.disks.local import THIS_HOST, Host
 from mys3d.filesystem.durable import Folder
 from mys3d.messages import Message
 from mys3d.node.identity import founding, rebirth
@@ -42,8 +43,8 @@ class Metadata:
     identity: Identity
     mirrors: MirrorSet
 
-    def __init__(self, start: Start) -> None:
-        self.keeper: Final = Keeper(start)
+    def __init__(self, start: Start, host: Host = THIS_HOST) -> None:
+        self.keeper: Final = Keeper(start, host)
         self.stamper: Final = Stamper(start, self.keeper)
         self._start: Final = start
         self.is_forced: Final = start.is_forced

@@ -362,14 +362,13 @@ class Placing:
         return Site(self._home, disks, self._classes[self._home] == devices.HDD)
 
     def _class_of(self, path: Path) -> str:
-        folders = path, self._keeper.place_of(path).registry
-        return devices.slowest(devices.class_of(folder, self._keeper.config.disk_classes) for folder in folders)
+        return self._keeper.local_disks.class_of(path, self._keeper.place_of(path).registry)
 
     def _disks_of(self, path: Path, directories: Sequence[DirectoryUsage]) -> tuple[str, ...]:
         """Under the names that the directories for blobs give them. Empty: it cannot be read."""
         folders = path, self._keeper.place_of(path).registry
         try:
-            disks = [devices.declared_disk_of(folder, self._keeper.config.drives) for folder in folders]
+            disks = [self._keeper.local_disks.disk_of(folder) for folder in folders]
         except OSError:
             return ()
         named = ([each.disk for each in directories if devices.overlap(each.disk, disk)] or [disk] for disk in disks)

@@ -14,6 +14,7 @@ from mys3d.blobs.space import measure_beside
 from mys3d.blobs.store import BlobStore
 from mys3d.config import NodeConfig
 from mys3d.consensus.store import RocksStore
+from mys3d.disks.local import LocalDisks
 from mys3d.filesystem.durable import Files, Folder
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
@@ -34,8 +35,7 @@ def store_of(config: NodeConfig, identity: Identity, roster: Files | None = None
         data=config.data,
         keeps_left_out=True,
         space=space,
-        drives=config.drives,
-        disk_classes=config.disk_classes,
+        local_disks=LocalDisks(config.drives, config.disk_classes),
         direct_writes=config.direct_writes,
     )
 
