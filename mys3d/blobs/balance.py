@@ -13,10 +13,11 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depot import Depot
-from mys3d.blobs.depots import Depots, Lineup
+from mys3d.blobs.depots import Depots
+from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.record import digest_in, is_shard, record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count, edges_of
+from mys3d.blobs.serving.depot import Depot
 from mys3d.blobs.writer import Job, Writer
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
@@ -56,7 +57,7 @@ class Balance:
         await self._wait_for_abandoned_writes(frozenset(partitions))
         room, edges = self._room(), [edges_of(partition) for partition in partitions]
         with self._writer.observing() as changed:
-            rows = {depot: await depot.rows_of(edges) for depot in room.lineup.serving}
+            rows = {depot: await depot.lookups.rows_of(edges) for depot in room.lineup.serving}
         found = await trio.to_thread.run_sync(_misplaced, room, rows)
 
         def is_left_to_put(digest: Digest) -> bool:
@@ -67,7 +68,9 @@ class Balance:
     async def compare_blobs(self, blobs: Sequence[BlobRef]) -> list[Misplaced]:
         room, rows = self._room(), dict[Depot, Rows]()
         for depot in room.lineup.serving:
-            held = set(await depot.read_in_thread(partial(depot.held_among, [blob.digest for blob in blobs])))
+            held = set(
+                await depot.reads.read_in_thread(partial(depot.lookups.held_among, [blob.digest for blob in blobs]))
+            )
             rows[depot] = [(blob, True) for blob in blobs if blob.digest in held]
         found = {each.blob: each for each in await trio.to_thread.run_sync(_misplaced, room, rows)}
         return [found[blob] for blob in blobs if blob in found]
@@ -132,7 +135,7 @@ class Balance:
                 failures.append(error)
             for digest, keepers in plans.items():
                 await trio.lowlevel.checkpoint()
-                is_verified = keepers == [depot for depot in keepers if await depot.is_sound(digest)]
+                is_verified = keepers == [depot for depot in keepers if await depot.reads.is_sound(digest)]
                 if is_verified and digest not in changed:  # else a put may count on other copies
                     self._drop_others(digest, keepers)
         if failures:
@@ -146,7 +149,7 @@ class Balance:
         keepers = room.keepers(blob, holders, count) if holders else []
         if holders and len(keepers) < count:
             raise Unavailable(Message("blobs.no-room-to-move", needed=count, count=len(keepers)))
-        done = [depot for depot in keepers if await depot.is_sound(digest)]
+        done = [depot for depot in keepers if await depot.reads.is_sound(digest)]
         if len(done) < len(keepers) and (data := await self._writer.read(digest, [*done, *holders])) is not None:
             jobs.append(Job(data, done, count, keepers))
         return keepers

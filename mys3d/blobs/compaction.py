@@ -1,4 +1,4 @@
-"""Empty and remove volumes with dead records.        Floor: blobs (driver). Called by: blobs.depot.
+"""Empty and remove volumes with dead records.
 
 Law: a volume is never compacted in place. A live record is appended to the current volume and synced. Then its index
 row is changed to the copy, unless the blob was forgotten or rewritten meanwhile. The old file is removed only when no
@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.blobs import record
+from mys3d.blobs import index_ranges, reclaiming, record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
@@ -105,7 +105,7 @@ def remove_empty(directory: Directory) -> int:
     numbers = sorted(set(sealed) - directory.index.volumes)
     try:
         if numbers:
-            directory.remove_volumes(numbers)
+            reclaiming.remove_volumes(directory, numbers)
     finally:
         directory.copied_bytes = 0
     return len(numbers)
@@ -152,7 +152,7 @@ def left_behind(directory: Directory, reader: Reader, number: int) -> list[Bad]:
     if directory.index.use_of(number).held_bytes == 0:
         return []
     bad: list[Bad] = []
-    for key, place in directory.index.within(number, [(0, _EVERYTHING)]):
+    for key, place in index_ranges.within(directory.index, number, [(0, _EVERYTHING)]):
         if directory.offline is not None:
             break
         try:

@@ -8,7 +8,7 @@ import contextlib
 import os
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -18,14 +18,15 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import drives
-from mys3d.blobs.depot import Depot, World
 from mys3d.blobs.directory import Directory
-from mys3d.blobs.freshness import Touches
 from mys3d.blobs.identity import InUse, directory_of, is_there
 from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom
+from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.record import Key, digest_in, is_shard, record_bytes
-from mys3d.blobs.rendezvous import disks_count, ordered, tiered_weights, weights_of
+from mys3d.blobs.rendezvous import disks_count, tiered_weights, weights_of
 from mys3d.blobs.roster import Absent, Roster
+from mys3d.blobs.serving.depot import Depot, World
+from mys3d.blobs.serving.freshness import Touches
 from mys3d.blobs.space import Space
 from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
@@ -43,7 +44,6 @@ from mys3d.model.shards import DirectoryId
 from mys3d.placement import tiers
 from mys3d.ports import DirectoryUsage, DiskUsage
 from mys3d.ports.disks import Suspicion
-from mys3d.runtime.ticks import next_tick
 
 log = structlog.get_logger("mys3d.blobs")
 
@@ -79,45 +79,6 @@ class Hardware(msgspec.Struct, frozen=True):
 
 
 Opened = tuple[Directory, str, str]  # with the name and the class of its disk
-
-
-@dataclass(frozen=True, slots=True)
-class Lineup:
-    """The directories in service at one moment. May be used by any thread."""
-
-    serving: tuple[Depot, ...]
-    disks_count: int
-    copies_count: int  # that the disks in service allow
-    candidates: tuple[tuple[bytes, int], ...]  # id and weight of each; one that is leaving comes last for every blob
-    ssds: frozenset[Depot] = frozenset()  # the tier of small blobs. Empty: there are no tiers
-    large_candidates: tuple[tuple[bytes, int], ...] = ()  # with tiers, `candidates` is for small blobs
-
-    def order(self, digest: Digest, length: int = 0) -> list[Depot]:
-        """Where the copies of a blob belong, best first. Without a length, where to look for one."""
-        is_large = bool(self.ssds) and not tiers.is_small(length)
-        candidates = self.large_candidates if is_large else self.candidates
-        order = [self.serving[position] for position in ordered(digest, candidates)]
-        if self.ssds:
-            order.sort(key=lambda depot: (depot.is_leaving, (depot in self.ssds) == is_large))
-        return order
-
-    def writing_order(self, digest: Digest, length: int) -> list[Depot]:
-        """As `order`, but an SSD that has only the room for the metadata left comes after the other disks."""
-        order = self.order(digest, length)
-        if self.ssds:
-            full = [d for d in order if d in self.ssds and not _has_headroom(d)]
-            order.sort(key=lambda depot: (depot.is_leaving, depot in full))
-        return order
-
-    def kept_free_bytes(self, depot: Depot) -> int:
-        """The room that a directory must have for blobs to be moved there although they have another place."""
-        percent = limits.ssd_headroom_percent + limits.tier_margin_percent
-        return depot.size_bytes * (percent if depot in self.ssds else limits.rebalance_room_percent) // 100
-
-    def takers(self, count: int) -> Sequence[Depot]:
-        """Those that get new blobs: one that is leaving only if the others are too few disks for `count` copies."""
-        staying = [depot for depot in self.serving if not depot.is_leaving]
-        return staying if disks_count(staying) >= count else self.serving
 
 
 class Depots:
@@ -160,7 +121,7 @@ class Depots:
             *(self._on_offline, self._notify, self._on_damage, self._on_write),
         )
         self._lineup = Lineup((), 0, 1, ())
-        self._left_open: Final[list[Depot]] = []  # closed once their disks answer, so that these can be unmounted
+        self.left_open: Final[list[Depot]] = []  # closed once their disks answer, so that these can be unmounted
         self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
         self._expected: Final[dict[Path, bytes]] = {}  # the ids of absent ones whose opening was postponed
         self._last_usages: Final[dict[Path, DirectoryUsage]] = {}  # of absent ones that were open
@@ -181,9 +142,9 @@ class Depots:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
                 event = Event.OPEN_POSTPONED if folder.path in self._expected else Event.OPEN_FAILED
                 self.absent.report(folder.path, event, message_of(error))
-        await trio.to_thread.run_sync(self._warn_of_system_disk)
-        self._warn_of_additions(used)
-        present = {depot.directory.folder: depot.id for depot in self.each}
+        await trio.to_thread.run_sync(_warn_of_system_disk, self.each, self.roster)
+        _warn_of_additions(self.each, used)
+        present = {depot.folder: depot.id for depot in self.each}
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
         except OSError as error:
@@ -211,28 +172,6 @@ class Depots:
         for folder in configured:
             if self.roster.removed_at(folder.path) is not None:
                 log.info("blobs.ignored", folder=str(folder.path), why="this disk was removed or replaced")
-
-    def _warn_of_additions(self, used: Mapping[Path, bytes]) -> None:
-        """Log the risk of each disk that the start command has added, since no plan has named it.
-
-        `used`: the directories before this start, with their ids.
-        """
-        present = {each.directory.folder: each.id for each in self.each} if used else {}
-        for folder, directory_id in present.items():
-            if folder not in used and directory_id not in used.values():
-                risk = str(Message("blobs.added-without-plan"))
-                log.warning("blobs.added_without_plan", folder=str(folder), risk=risk)
-
-    def _warn_of_system_disk(self) -> None:
-        """A new directory there, beside others on disks of their own, is probably a typing mistake."""
-        new = [depot for depot in self.each if self.roster.path_of(depot.id) is None]
-        if not new or len({depot.own_disk for depot in self.each}) == 1:
-            return
-        for folder in (str(depot.directory.folder) for depot in new):
-            if devices.mount_of(Path(os.path.realpath(folder))) != Path("/"):
-                continue
-            remedy = str(Message("blobs.remove-mistyped", path=folder))
-            log.warning("a new directory for blobs is on the system disk", folder=folder, remedy=remedy)
 
     def _open_first(self, path: Path, data: Path | None) -> Opened:
         """Raises Absent if a directory was used before and cannot be used now, Unavailable for a new one."""
@@ -290,31 +229,31 @@ class Depots:
         self._end_absence(folder.path)
         depot = self._depot(opened)
         names = devices.merged(each.own_disk for each in (*self.each, depot))
-        is_harmless = not depot.directory.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
+        is_harmless = not depot.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
         self.each, self._entered_at = [*self.each, depot], self.hardware.monotonic()
-        if depot.directory.index.blobs_count:
+        if depot.index.blobs_count:
             self.touches.touch_all(self.newest_touch)  # its rows may lack touches
-        if depot.directory.index.has_shards:
+        if depot.index.has_shards:
             self.shard_touches.touch_all(self.newest_touch)
-        if depot.directory.index.volumes:
+        if depot.index.volumes:
             self._on_write(None)
         self.rearrange(0 if is_harmless else limits.disk_copies_max)  # it may bring the only copy of a blob
         self._notify()
 
     async def take_out(self, depot: Depot, event: Event, cause: Message) -> None:
         """Close a directory. It is absent from then on, in the state to which `event` leads."""
-        folder = depot.directory.folder
-        depot.directory.status.report(Event.CLOSED, cause)
+        folder = depot.folder
+        depot.monitor.status.report(Event.CLOSED, cause)
         self.returned.discard(folder)
         self._last_usages[folder] = _usage_of(depot)
         self.absent.report(folder, event, cause)
         self.each = [each for each in self.each if each is not depot]
         self.lineup()
-        await self._close(depot)
+        await self.close_one(depot)
 
-    async def _close(self, depot: Depot) -> None:
+    async def close_one(self, depot: Depot) -> None:
         if not await depot.close():
-            self._left_open.append(depot)
+            self.left_open.append(depot)
 
     def drop(self, path: Path) -> None:
         """Forget an absent directory."""
@@ -346,9 +285,7 @@ class Depots:
         before = self._lineup.serving
         self._line_up()
         gone = [depot for depot in before if depot not in self._lineup.serving]
-        self.suspect(
-            None, lost_count + sum(not each.is_leaving or each.directory.index.blobs_count > 0 for each in gone)
-        )
+        self.suspect(None, lost_count + sum(not each.is_leaving or each.index.blobs_count > 0 for each in gone))
         if self._lineup.serving != before:
             self._on_shard_loss(None)
         for listener in self.on_changes:
@@ -415,15 +352,15 @@ class Depots:
             with trio.CancelScope(shield=True):
                 for depot in self.each:
                     if self.may_revive(depot):
-                        self._revived.update([depot.id] if depot.directory.status.state is State.INDEX_LOST else [])
-                        self._expected[depot.directory.folder] = depot.id
+                        self._revived.update([depot.id] if depot.monitor.status.state is State.INDEX_LOST else [])
+                        self._expected[depot.folder] = depot.id
                         await self.take_out(depot, Event.OPEN_POSTPONED, Message("blobs.reopening"))
                 for path in self.absent.in_state(*RETRIED):
                     await self.open_again(path, self._expected[path])
 
     def may_revive(self, depot: Depot) -> bool:
         """A broken index is rebuilt once; a second fault has other causes."""
-        state = depot.directory.status.state
+        state = depot.monitor.status.state
         return state is State.INDEX_STUCK or (state is State.INDEX_LOST and depot.id not in self._revived)
 
     async def open_again(self, path: Path, expected: bytes) -> None:
@@ -441,37 +378,6 @@ class Depots:
         log.warning("blobs.revived", folder=str(path), blobs=opened[0].index.blobs_count)
         self.enter(self.folders[path], opened)
 
-    async def watch(self, is_quiet: Callable[[], bool]) -> None:
-        """Notice disks that are gone or hang, until cancelled."""
-        looks: dict[Depot, int] = {}
-        probe_at = 0.0
-        async with trio.open_nursery() as nursery:
-            while True:
-                await next_tick(limits.disk_probe_seconds)
-                looks = {depot: looks.get(depot, 0) + 1 for depot in self.each if self._hangs_alone(depot)}
-                for depot, count in looks.items():
-                    # Looks count as well as time: after a pause of this process, all calls have taken long.
-                    is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
-                    if is_watched and depot.is_hung():
-                        depot.directory.report_fault(Message("blobs.hung", seconds=limits.disk_hung_seconds))
-                # An idle disk may hang just as well, so it has to show that it answers.
-                reads = any(depot.stalled_seconds() >= limits.disk_hung_seconds / 2 for depot in looks)
-                is_due = bool(looks) or trio.current_time() >= probe_at or not is_quiet()
-                if is_due:
-                    probe_at = trio.current_time() + limits.quiet_disk_seconds
-                for depot in self.each:
-                    if depot.offline is not None:
-                        depot.abandon_stalled_calls()
-                    elif is_due and not depot.is_probed:
-                        nursery.start_soon(depot.probe, reads)
-                for depot in [each for each in self._left_open if not each.is_busy()]:
-                    self._left_open.remove(depot)
-                    nursery.start_soon(self._close, depot)
-
-    def _hangs_alone(self, depot: Depot) -> bool:
-        others = (each for each in self.lineup().serving if each.disk != depot.disk)
-        return depot.offline is None and depot.is_stalled() and any(not each.is_stalled() for each in others)
-
     def _space(self, path: Path) -> Space:
         """The free space at `path`, and what is left of the configured capacity. Called by any thread."""
         found = self.hardware.space(path)
@@ -480,7 +386,7 @@ class Depots:
             found = replace(found, is_shared=True)
         if self.hardware.capacity_bytes is None:
             return found
-        held_bytes = sum(depot.directory.index.held_bytes for depot in self.each if depot.offline is None)
+        held_bytes = sum(depot.index.held_bytes for depot in self.each if depot.offline is None)
         return replace(found, spare_bytes=self.hardware.capacity_bytes - held_bytes)
 
     def _on_damage(self, depot: Depot, key: Key) -> None:
@@ -491,14 +397,14 @@ class Depots:
         else:
             self.damaged_count += 1
             self.suspect(partition_of(digest_in(key)), 1)
-            if (place := depot.row_of(key)) is not None:  # else its index is lost, which is reported too
+            if (place := depot.lookups.row_of(key)) is not None:  # else its index is lost, which is reported too
                 for listener in self.on_damages:
                     listener(BlobRef(digest_in(key), place.length))
-        if not depot.damages_too_often() or depot.offline is not None or depot.directory.index.has_shards:
+        if not depot.reads.damages_too_often() or depot.offline is not None or depot.index.has_shards:
             return
         others = [other for other in self.lineup().serving if other is not depot]
         room_bytes = sum(other.room_bytes() for other in others)
-        if disks_count(others) >= self.lineup().copies_count and room_bytes > depot.directory.index.held_bytes:
+        if disks_count(others) >= self.lineup().copies_count and room_bytes > depot.index.held_bytes:
             depot.directory.report_fault(Message("blobs.much-damage", count=limits.damages_per_minute_max))
 
     def _on_shard_loss(self, digest: Digest | None) -> None:
@@ -529,15 +435,15 @@ def _usage_of(depot: Depot) -> DirectoryUsage:
         free_bytes=space.free_bytes,
         blobs_count=0 if directory.offline is not None else directory.index.blobs_count,
         is_writable=directory.offline is None and space.has_room(record_bytes(limits.blob_bytes_max)),
-        offline=str(directory.status.cause or ""),
-        damages_count=depot.damages_count,
+        offline=str(directory.monitor.status.cause or ""),
+        damages_count=depot.reads.damages_count,
         unreadable_volumes_count=directory.unreadable_count,
         spare_bytes=space.spare_bytes,
         room_bytes=0 if directory.offline is not None else max(0, space.room_bytes),
         reclaimable_bytes=0 if directory.offline is not None else directory.reclaimable_bytes,
         disk=depot.disk,
         is_leaving=depot.is_leaving and directory.offline is None,
-        errors_count=directory.status.errors_count,
+        errors_count=directory.monitor.status.errors_count,
         held_bytes=0 if directory.offline is not None else directory.index.held_bytes,
         id=depot.name,
         shards_count=0 if directory.offline is not None else directory.index.shards.held_count,
@@ -547,12 +453,30 @@ def _usage_of(depot: Depot) -> DirectoryUsage:
     )
 
 
-def _has_headroom(ssd: Depot) -> bool:
-    """The disk is asked only if the last write has left less."""
-    directory, headroom_bytes = ssd.directory, tiers.headroom_bytes(ssd.size_bytes)
-    return directory.last_room_bytes >= headroom_bytes or directory.space().disk_room_bytes >= headroom_bytes
-
-
 def _is_lack_of_files(error: Exception) -> bool:
     """True if too many files are open, which is temporary."""
     return isinstance(error, IndexStuck) or (isinstance(error, OSError) and error.errno in SCARCE)
+
+
+def _warn_of_additions(depots: Sequence[Depot], used: Mapping[Path, bytes]) -> None:
+    """Log the risk of each disk that the start command has added, since no plan has named it.
+
+    `used`: the directories before this start, with their ids.
+    """
+    present = {each.folder: each.id for each in depots} if used else {}
+    for folder, directory_id in present.items():
+        if folder not in used and directory_id not in used.values():
+            risk = str(Message("blobs.added-without-plan"))
+            log.warning("blobs.added_without_plan", folder=str(folder), risk=risk)
+
+
+def _warn_of_system_disk(depots: Sequence[Depot], roster: Roster) -> None:
+    """Log a new directory on the system disk beside others on disks of their own: it is probably mistyped."""
+    new = [depot for depot in depots if roster.path_of(depot.id) is None]
+    if not new or len({depot.own_disk for depot in depots}) == 1:
+        return
+    for folder in (str(depot.folder) for depot in new):
+        if devices.mount_of(Path(os.path.realpath(folder))) != Path("/"):
+            continue
+        remedy = str(Message("blobs.remove-mistyped", path=folder))
+        log.warning("a new directory for blobs is on the system disk", folder=folder, remedy=remedy)

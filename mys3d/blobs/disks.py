@@ -5,7 +5,6 @@ directory in service is given up only when it holds no blob and no shard.
 """
 
 import os
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -17,10 +16,10 @@ import trio
 from mys3d import limits
 from mys3d.blobs import identity, opening
 from mys3d.blobs.balance import Balance
-from mys3d.blobs.depot import Depot
 from mys3d.blobs.depots import Depots
 from mys3d.blobs.rendezvous import disks_count
-from mys3d.blobs.vetting import refuse_unwritable, vet
+from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.vetting import check_rest, refuse_unwritable, vet
 from mys3d.blobs.writer import Writer
 from mys3d.config import BlobsFolder
 from mys3d.disks.states import Event
@@ -29,7 +28,6 @@ from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.placement.copies import usable_bytes
 from mys3d.ports import Misplaced, NewDisk
 from mys3d.ports.disks import IsReferenced, Suspicion, refusal_for
 
@@ -51,7 +49,7 @@ class StoreDisks:
 
     @property
     def returned(self) -> frozenset[str]:
-        return frozenset(str(path) for path in self._depots.returned if self._serving_at(path) is not None)
+        return frozenset(str(path) for path in self._depots.returned if _serving_at(self._depots, path) is not None)
 
     def want(self, copies_count: int, mirrors_count: int) -> None:
         depots = self._depots
@@ -61,7 +59,7 @@ class StoreDisks:
             depots.rearrange()
 
     async def wake(self) -> None:
-        folders = [depot.directory.folder for depot in self._depots.lineup().serving]
+        folders = [depot.folder for depot in self._depots.lineup().serving]
         await trio.to_thread.run_sync(self._depots.world.spindles.wake, folders, abandon_on_cancel=True)
 
     async def check(self) -> None:
@@ -106,7 +104,7 @@ class StoreDisks:
 
     async def inspect(self, path: str, replaced: str = "") -> NewDisk:
         async with self._depots.changing:
-            return await self._vetted(path, self._named(replaced) if replaced else None, insists=True)
+            return await self._vetted(path, _named(self._depots, replaced) if replaced else None, insists=True)
 
     async def add(self, path: str, capacity_bytes: int | None = None, *, insists: bool = False) -> None:
         if capacity_bytes is not None and capacity_bytes <= 0:
@@ -119,13 +117,13 @@ class StoreDisks:
     async def replace(self, old: str, new: str, *, insists: bool = False) -> None:
         depots = self._depots
         async with depots.changing:
-            before = self._named(old)
+            before = _named(self._depots, old)
             if old == new and str(before) in self.returned:
                 return
             path = Path((await self._vetted(new, before, insists=insists)).path)
             folder = depots.folders[before] if path == before else BlobsFolder(path, None)
             with trio.CancelScope(shield=True):
-                if (serving := self._serving_at(before)) is not None:
+                if (serving := _serving_at(self._depots, before)) is not None:
                     await self._take_in(folder, None, {serving.id: True})
                     return
                 await self._close_failed(before)
@@ -140,8 +138,8 @@ class StoreDisks:
             raise Unavailable(Message("blobs.not-responding", path=path)) from error
         except OSError as error:
             raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
-        if replaced is not None and (leaving := self._serving_at(replaced)) is not None:
-            self._check_rest(leaving, new)
+        if replaced is not None and (leaving := _serving_at(self._depots, replaced)) is not None:
+            check_rest(self._depots, leaving, new)
         if new.doubts and not insists:
             raise Rejected(Reason.PRECONDITION_FAILED, refusal_for(*new.doubts))
         return new
@@ -156,7 +154,7 @@ class StoreDisks:
         new_id = opened[0].identity.directory_id
         try:
             marks = {new_id: False, **leaving}
-            await self._save(partial(depots.roster.change, new=(folder, new_id), removed=removed, leaving=marks))
+            await _save(partial(depots.roster.change, new=(folder, new_id), removed=removed, leaving=marks))
         except Unavailable:
             await trio.to_thread.run_sync(opened[0].close)
             raise
@@ -166,49 +164,30 @@ class StoreDisks:
             depots.drop(removed)
 
     def check_removal(self, path: str) -> None:
-        folder = self._named(path)
+        folder = _named(self._depots, path)
         staying = [depot for depot in self._depots.lineup().serving if not depot.is_leaving]
-        if all(depot.directory.folder == folder for depot in staying):
+        if all(depot.folder == folder for depot in staying):
             raise Rejected(Reason.STILL_NEEDED, Message("disks.last-one", path=folder))
-        if (depot := self._serving_at(folder)) is not None and not depot.is_leaving:
-            self._check_rest(depot, None)
-
-    def _check_rest(self, leaving: Depot, new: NewDisk | None) -> None:
-        """Raise Rejected unless the directories that stay can hold all copies.
-
-        Shards may go to other nodes, so their room is judged for the whole cluster (admin/topology/replanning.py)."""
-        lineup, folder = self._depots.lineup(), leaving.directory.folder
-        staying = [depot for depot in lineup.serving if depot is not leaving and not depot.is_leaving]
-        sizes: Counter[str] = Counter({} if new is None else {new.disk: new.room_bytes})
-        for depot in staying:
-            sizes[depot.disk] += _copy_bytes(depot) + depot.directory.reclaimable_bytes
-        for depot in {(depot.disk, depot.device): depot for depot in staying}.values():
-            sizes[depot.disk] += max(0, depot.directory.space().disk_room_bytes)
-        count = lineup.copies_count
-        if len(sizes) < count:
-            refusal = Message("disks.too-few-for-copies", path=folder, count=count, left=len(sizes))
-            raise Rejected(Reason.STILL_NEEDED, refusal)
-        needed = sum(map(_copy_bytes, lineup.serving)) // count
-        if (usable := usable_bytes(list(sizes.values()), count)) < needed:
-            raise Rejected(Reason.STILL_NEEDED, Message("disks.no-room-left", path=folder, room=usable, held=needed))
+        if (depot := _serving_at(self._depots, folder)) is not None and not depot.is_leaving:
+            check_rest(self._depots, depot, None)
 
     async def remove(self, path: str) -> None:
         depots = self._depots
         async with depots.changing:
             self.check_removal(path)
-            folder = self._named(path)
+            folder = _named(self._depots, path)
             with trio.CancelScope(shield=True):
-                if (depot := self._serving_at(folder)) is not None:
+                if (depot := _serving_at(self._depots, folder)) is not None:
                     await self._mark(depot.id, is_leaving=True)
                     return
-                await self._save(partial(depots.roster.change, removed=folder))
+                await _save(partial(depots.roster.change, removed=folder))
                 await self._close_failed(folder)
                 depots.drop(folder)
                 log.info("blobs.removed", folder=str(folder))
 
     async def cancel_removal(self, path: str) -> None:
         async with self._depots.changing:
-            folder = self._named(path)
+            folder = _named(self._depots, path)
             known = self._depots.roster.id_at(folder)
             if known is None or not self._depots.roster.is_leaving(known):
                 raise Rejected(Reason.INVALID_COMMAND, Message("disks.not-leaving", path=folder))
@@ -216,18 +195,18 @@ class StoreDisks:
                 await self._mark(known, is_leaving=False)
 
     async def _mark(self, directory_id: bytes, *, is_leaving: bool) -> None:
-        await self._save(partial(self._depots.roster.change, leaving={directory_id: is_leaving}))
+        await _save(partial(self._depots.roster.change, leaving={directory_id: is_leaving}))
         self._depots.rearrange()
 
     async def finish_removal(self, path: str) -> bool:
         depots = self._depots
         async with depots.changing:
-            depot = self._serving_at(Path(path))
-            if depot is None or not depot.is_leaving or depot.directory.index.held_bytes or depot.writing():
+            depot = _serving_at(self._depots, Path(path))
+            if depot is None or not depot.is_leaving or depot.index.held_bytes or depot.writing():
                 return False
-            if not depot.directory.is_present():  # the files at its path may be those of another directory
+            if not depot.monitor.is_present():  # the files at its path may be those of another directory
                 return False
-            lineup, folder = depots.lineup(), depot.directory.folder
+            lineup, folder = depots.lineup(), depot.folder
             if disks_count([each for each in lineup.serving if each is not depot]) < lineup.copies_count:
                 raise Unavailable(Message("blobs.still-needed", path=folder))
             with trio.CancelScope(shield=True):
@@ -242,9 +221,9 @@ class StoreDisks:
         unfinished = Message("blobs.removal-unfinished")
         await depots.take_out(depot, Event.RELEASED, unfinished)
         try:
-            await self._save(partial(depots.roster.change, removed=directory.folder))
+            await _save(partial(depots.roster.change, removed=directory.folder))
         except Unavailable:
-            depots.absent.report(directory.folder, Event.REFUSED, directory.status.cause or unfinished)
+            depots.absent.report(directory.folder, Event.REFUSED, directory.monitor.status.cause or unfinished)
             raise
         if has_remains:
             log.warning("blobs.not_deleted", folder=str(directory.folder), why="it has damaged records or volumes")
@@ -258,40 +237,40 @@ class StoreDisks:
         async with depots.changing:
             for depot in failed:
                 if depot in depots.each:
-                    await self._close_failed(depot.directory.folder)
+                    await self._close_failed(depot.folder)
 
     async def _close_failed(self, folder: Path) -> None:
         for depot in self._depots.each:
-            if depot.directory.folder == folder and (cause := depot.directory.status.cause):
+            if depot.folder == folder and (cause := depot.monitor.status.cause):
                 await self._depots.take_out(depot, Event.CLOSED, cause)
 
-    async def _save(self, change: Callable[[], None]) -> None:
-        try:
-            await trio.to_thread.run_sync(change)
-        except OSError as error:
-            raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
 
-    def _serving_at(self, folder: Path) -> Depot | None:
-        return next((depot for depot in self._depots.lineup().serving if depot.directory.folder == folder), None)
-
-    def _named(self, path: str) -> Path:
-        folder = self._find(Path(path)) or self._find(_absolute(path))
-        if folder is None:
-            known = tuple(map(str, self._depots.folders))
-            raise Rejected(Reason.INVALID_COMMAND, Message("disks.unknown-directory", path=path, known=known))
-        return folder
-
-    def _find(self, path: Path) -> Path | None:
-        """Asks no disk, since the one that is meant may hang."""
-        folders = list(self._depots.folders)
-        if path in folders:
-            return path
-        inside = [folder for folder in folders if folder.parent == path]
-        return inside[0] if len(inside) == 1 else None
+async def _save(change: Callable[[], None]) -> None:
+    try:
+        await trio.to_thread.run_sync(change)
+    except OSError as error:
+        raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
 
 
-def _copy_bytes(depot: Depot) -> int:
-    return depot.directory.index.held_bytes - depot.directory.index.shards.held_bytes
+def _serving_at(depots: Depots, folder: Path) -> Depot | None:
+    return next((depot for depot in depots.lineup().serving if depot.folder == folder), None)
+
+
+def _named(depots: Depots, path: str) -> Path:
+    folder = _find(depots, Path(path)) or _find(depots, _absolute(path))
+    if folder is None:
+        known = tuple(map(str, depots.folders))
+        raise Rejected(Reason.INVALID_COMMAND, Message("disks.unknown-directory", path=path, known=known))
+    return folder
+
+
+def _find(depots: Depots, path: Path) -> Path | None:
+    """Return the directory at or directly in a path. No disk is asked, since the one that is meant may hang."""
+    folders = list(depots.folders)
+    if path in folders:
+        return path
+    inside = [folder for folder in folders if folder.parent == path]
+    return inside[0] if len(inside) == 1 else None
 
 
 def _absolute(path: str) -> Path:

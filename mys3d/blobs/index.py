@@ -19,28 +19,26 @@ from rocksdict import BlockBasedOptions, Cache, Options, Rdict, ReadOptions, Wri
 
 from mys3d import limits
 from mys3d.blobs.key_filter import KeyFilter
-from mys3d.blobs.record import Key, is_shard, record_bytes, shard_key
+from mys3d.blobs.record import Key, is_shard, record_bytes
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists
 from mys3d.filesystem.own_files import ROCKSDB_FILES, remove_own
 from mys3d.filesystem.rocksdb_errors import Cause, cause_of
 from mys3d.filesystem.rocksdb_rows import rows_while
 from mys3d.messages import Message
-from mys3d.model.body import BlobRef
-from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
-from mys3d.model.names import Partition
+from mys3d.model.digest import DIGEST_BYTES
 from mys3d.runtime.caches import index_cache_bytes
 
 FORMAT: Final = 2
 QUARANTINED: Final = 1  # flag of a row: the record is damaged, so the blob is not held; a later put rewrites it
 BLOB: Final = b"b"  # rows of blobs: this, then the digest, so that a partition is one stretch of keys
 SHARD: Final = b"c"  # rows of shards: this, the digest and the number
-_AFTER_RECORDS: Final = b"d"  # the first key after both kinds
+AFTER_RECORDS: Final = b"d"  # the first key after both kinds
 _SHARDS: Final = b"t"  # the totals of shards; absent if there never was one
 STATE: Final = b"s"  # the one row about the index itself
 _VOLUME: Final = b"v"  # one row for each volume that was indexed, until its file is removed
 PLACE: Final = struct.Struct("<IQIBQ")  # volume, offset, length, flags, touch
-_FLAGS_AT: Final = struct.calcsize("<IQI")
+FLAGS_AT: Final = struct.calcsize("<IQI")
 POSITION: Final = struct.Struct("<I16sIQQ")  # format, directory, volume, offset, blobs count
 _TOTALS: Final = struct.Struct("<QQQ")  # as `ShardTotals`
 _USE: Final = struct.Struct("<QQ")  # bytes of held records, quarantined records
@@ -174,7 +172,7 @@ class Index:
             found = self._filter = KeyFilter() if start is None else self._filter
         if found is None:
             return None
-        keys = [key for key, _ in islice(self._scan(start or BLOB, SHARD), limits.index_filter_step_rows)]
+        keys = [key for key, _ in islice(self.scan(start or BLOB, SHARD), limits.index_filter_step_rows)]
         for key in keys:
             found.add(key[1:])
         found.is_complete = len(keys) < limits.index_filter_step_rows
@@ -211,7 +209,7 @@ class Index:
         assert self.volumes.isdisjoint(volumes), f"one of the volumes {volumes} is in use"
         if keys is None:
             numbers = {volume.to_bytes(4, "little") for volume in volumes}
-            is_used = any(row[:4] in numbers for _, row in self._scan(BLOB, _AFTER_RECORDS))
+            is_used = any(row[:4] in numbers for _, row in self.scan(BLOB, AFTER_RECORDS))
         else:
             is_used = any(place is not None and place.volume in volumes for place in map(self._row, keys))
         if is_used:
@@ -256,51 +254,6 @@ class Index:
                 change.put(key, None)
                 self._write(change, self.position)
             return place
-
-    def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[BlobRef]:
-        """The blobs of one partition from `first` to `last` that have a record, held or quarantined, in order."""
-        start, stop = _keys_within(BLOB, partition, first, last)
-        if first == last:  # a lookup uses the filter, and does not step over deleted rows
-            place = self._row(first) if start < stop else None
-            return [] if place is None else [BlobRef(first, place.length)]
-        rows = self._scan(start, stop)
-        return [BlobRef(Digest(key[1:]), PLACE.unpack(row)[2]) for key, row in rows]
-
-    def stored_shards(self, partition: Partition, first: Digest, last: Digest) -> list[tuple[Key, Place]]:
-        """As `stored`, for shards."""
-        return self._shards(*_keys_within(SHARD, partition, first, last))
-
-    def shards_of(self, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
-        """The shards of these blobs that have a record, held or quarantined."""
-        ranges = ((SHARD + digest, SHARD + shard_key(digest, limits.shard_numbers_count)) for digest in digests)
-        return [row for start, stop in ranges for row in self._shards(start, stop)]
-
-    def _shards(self, start: bytes, stop: bytes) -> list[tuple[Key, Place]]:
-        rows = self._scan_marked(start, stop) if self.has_shards else ()
-        return [(key[1:], Place._make(PLACE.unpack(row))) for key, row in rows]
-
-    def between(self, first: Digest, last: Digest) -> list[Digest]:
-        """The blobs held from `first` to `last`, in digest order."""
-        rows = self._scan_marked(BLOB + first, BLOB + last + b"\x00")
-        return [Digest(key[1:]) for key, row in rows if not row[_FLAGS_AT] & QUARANTINED]
-
-    def records_between(self, first: Digest, last: Digest) -> Iterator[tuple[BlobRef, bool]]:
-        """The blobs with a record from `first` to `last`, and whether each is held."""
-        for key, row in self._scan_marked(BLOB + first, BLOB + last + b"\x00"):
-            _, _, length, flags, _ = PLACE.unpack(row)
-            yield BlobRef(Digest(key[1:]), length), not flags & QUARANTINED
-
-    def within(self, volume: int, stretches: Sequence[tuple[int, int]]) -> list[tuple[Key, Place]]:
-        """The held records that begin in one of the given ranges of a volume. Scans the whole index."""
-        if not stretches:
-            return []
-        found: list[tuple[Key, Place]] = []
-        for key, row in self._scan(BLOB, _AFTER_RECORDS):
-            place = Place._make(PLACE.unpack(row))
-            is_here = place.volume == volume and not place.flags & QUARANTINED
-            if is_here and any(start <= place.offset < stop for start, stop in stretches):
-                found.append((key[1:], place))
-        return found
 
     def flush(self) -> None:
         """Write the rows in memory to disk, so that a crash loses none of them."""
@@ -381,12 +334,12 @@ class Index:
 
     def _load_uses(self) -> dict[int, Use]:
         found: dict[int, Use] = {}
-        for key, row in self._scan(_VOLUME, bytes([_VOLUME[0] + 1])):
+        for key, row in self.scan(_VOLUME, bytes([_VOLUME[0] + 1])):
             found[int.from_bytes(key[1:], "big")] = Use._make(_USE.unpack(row))
         return found
 
-    def _scan_marked(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """As `_scan`, with the marks for which the disk had no room."""
+    def scan_marked(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        """As `scan`, with the marks for which the disk had no room."""
 
         def marked(key: bytes, row: bytes) -> tuple[bytes, bytes]:
             place = self._unmarked.get(key[1:])
@@ -394,9 +347,9 @@ class Index:
                 return key, row
             return key, PLACE.pack(*place._replace(flags=place.flags | QUARANTINED))
 
-        return starmap(marked, self._scan(start, stop)) if self._unmarked else self._scan(start, stop)
+        return starmap(marked, self.scan(start, stop)) if self._unmarked else self.scan(start, stop)
 
-    def _scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Yield the rows of [start, stop). RocksDB ends early at a block that it cannot read: only `status` tells."""
         with translated(self._path):
             cursor = self._rows.iter(self._uncached)
@@ -527,15 +480,3 @@ def _marker(path: Path) -> Path:
 
 def _row_key(key: Key) -> bytes:
     return (BLOB if len(key) == DIGEST_BYTES else SHARD) + key
-
-
-def _keys_within(kind: bytes, partition: Partition, first: Digest, last: Digest) -> tuple[bytes, bytes]:
-    start, stop = _partition_keys(kind, partition)
-    return max(start, kind + first), min(stop, kind + shard_key(last, limits.shard_numbers_count))
-
-
-def _partition_keys(kind: bytes, partition: Partition) -> tuple[bytes, bytes]:
-    """The first key of a partition and of the next one. A partition is the first ten bits of a digest."""
-    start = (partition << 6).to_bytes(2, "big")
-    stop = ((partition + 1) << 6).to_bytes(3, "big")
-    return kind + start, (kind + stop[1:]) if stop[0] == 0 else bytes([kind[0] + 1])

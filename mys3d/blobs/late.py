@@ -45,7 +45,7 @@ async def _take_back(depots: Depots, path: Path, found: bytes) -> None:
         if found != expected:
             raise Unavailable(Message("blobs.wrong-disk", path=path, found=found.hex(), expected=expected.hex()))
         if twin := next((depot for depot in depots.each if depot.id == found), None):
-            raise Unavailable(Message("blobs.absent-duplicate", other=twin.directory.folder))
+            raise Unavailable(Message("blobs.absent-duplicate", other=twin.folder))
         await trio.to_thread.run_sync(_check_owner, depots, path)
     except (Unavailable, OSError) as error:
         depots.refuse(path, Event.REFUSED, error)

@@ -14,15 +14,14 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.depot import Depot
 from mys3d.blobs.depots import Depots
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.index import QUARANTINED, IndexLost, Place
-from mys3d.blobs.lookups import load_everywhere, load_rows
 from mys3d.blobs.reader import Reader, Span
 from mys3d.blobs.record import Key
 from mys3d.blobs.rendezvous import disks_count
 from mys3d.blobs.scan import headers
+from mys3d.blobs.serving.depot import Depot, load_everywhere
 from mys3d.blobs.verify import live_record
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRange, BlobRef
@@ -61,9 +60,9 @@ class StoreOrder:
         span = stretch.volume, start, min(stretch.stop, start + limits.stretch_bytes + 2 * limits.blob_bytes_max)
         await self._read_spans({depot: [span]})
         try:
-            return await depot.read_in_thread(partial(_copies_in, depot, span))
+            return await depot.reads.read_in_thread(partial(_copies_in, depot, span))
         except IndexLost as error:
-            depot.directory.report_index(error)
+            depot.monitor.report_index(error)
             raise
 
     async def read_copies(self, blobs: Sequence[BlobRef]) -> dict[BlobRef, Bytes]:
@@ -76,7 +75,7 @@ class StoreOrder:
             for blob in (blob for blob in blobs if blob.digest in copies):
                 depot, place = copies[blob.digest]
                 with suppress(Damaged):  # it is quarantined and reported
-                    data = await depot.read(blob.digest, 0, place.length, limits.disk_stalled_seconds)
+                    data = await depot.reads.read(blob.digest, 0, place.length, limits.disk_stalled_seconds)
                     if data is not None and len(data) == blob.length:
                         found[blob] = data
         return found
@@ -86,7 +85,7 @@ class StoreOrder:
         coded: list[BlobRange] = []
         await load_everywhere(self._depots.each, [each.blob.digest for each in ranges])
         for each in ranges:
-            places = ((depot, depot.find(each.blob.digest)) for depot in self._likely(each.blob.digest))
+            places = ((depot, depot.lookups.find(each.blob.digest)) for depot in self._likely(each.blob.digest))
             if copy := next(((depot, place) for depot, place in places if place is not None), None):
                 spans.append((copy[0], _span_of(copy[1], each.start, each.stop)))
             elif each.blob.length >= limits.coded_bytes_min:
@@ -105,11 +104,11 @@ class StoreOrder:
         found: dict[Digest, tuple[Depot, Key, Place]] = {}
         for depot in filter(_is_usable, self._depots.each):
             if left := [digest for digest in digests if digest not in found]:
-                await load_rows(depot, left)
-                for key, place in await depot.read_in_thread(partial(_held_copies, depot, left)):
+                await depot.lookups.load(left)
+                for key, place in await depot.reads.read_in_thread(partial(_held_copies, depot, left)):
                     found[Digest(key)] = depot, key, place
         for depot in filter(_is_usable, self._depots.each):
-            shards = await depot.shards_of([digest for digest in digests if digest not in found])
+            shards = await depot.lookups.shards_of([digest for digest in digests if digest not in found])
             for key, place in sorted(shards, key=lambda each: each[1]):  # a repaired one lies far from the rest
                 found.setdefault(record.digest_in(key), (depot, key, place))
         return found
@@ -119,7 +118,7 @@ class StoreOrder:
         found: dict[Digest, dict[int, tuple[Depot, Place]]] = {}
         for depot in self._depots.each if digests else ():
             with suppress(Unavailable):  # the read meets the error too
-                for key, place in await depot.shards_of(digests) if _is_answering(depot) else ():
+                for key, place in await depot.lookups.shards_of(digests) if _is_answering(depot) else ():
                     if not place.flags & QUARANTINED:
                         found.setdefault(record.digest_in(key), {}).setdefault(record.number_in(key), (depot, place))
         return found
@@ -130,11 +129,11 @@ class StoreOrder:
                 async with depot.long_read:
                     for some in _steps(_merged(spans[depot])):
                         if _is_usable(depot):
-                            await depot.read_in_thread(partial(depot.with_reader, Reader.read_ahead, some))
+                            await depot.reads.read_in_thread(partial(depot.reads.with_reader, Reader.read_ahead, some))
 
         async with trio.open_nursery() as nursery:
             for depot in spans:
-                if _is_usable(depot) and depot.prefetches:
+                if _is_usable(depot) and depot.reads.prefetches:
                     nursery.start_soon(read, depot)
 
 
@@ -201,7 +200,7 @@ def _steps(spans: Iterable[Span]) -> Iterator[list[Span]]:
 
 
 def _held_copies(depot: Depot, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
-    return [(digest, place) for digest in digests if (place := depot.find(digest)) is not None]
+    return [(digest, place) for digest in digests if (place := depot.lookups.find(digest)) is not None]
 
 
 def _copies_in(depot: Depot, span: Span) -> list[BlobRef]:

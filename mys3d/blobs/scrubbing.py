@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depot import Depot
 from mys3d.blobs.index import Place
 from mys3d.blobs.record import digest_in, is_shard, record_bytes
+from mys3d.blobs.serving.depot import Depot
 from mys3d.blobs.verify import END, Step, cursor_of, damaged_of, parse_cursor
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
@@ -64,11 +64,11 @@ async def verify(depots: Sequence[Depot], after: str, bytes_max: int) -> Verific
 
 async def _step(depot: Depot, at: _At, bytes_max: int, until: tuple[int, int] = END) -> Step:
     async with depot.long_read:
-        return await depot.verify(*at, bytes_max, until)
+        return await depot.reads.verify(*at, bytes_max, until)
 
 
 def _has_shards_on_hard_disk(depot: Depot) -> bool:
-    return depot.is_hard_disk and depot.offline is None and depot.directory.index.has_shards
+    return depot.is_hard_disk and depot.offline is None and depot.index.has_shards
 
 
 async def _end_of_shards(depot: Depot, at: _At, digests: Sequence[Digest]) -> _At | None:
@@ -78,7 +78,7 @@ async def _end_of_shards(depot: Depot, at: _At, digests: Sequence[Digest]) -> _A
     """
     places: list[Place] = []
     with suppress(Unavailable):  # it does not follow, and is read in its own turn
-        places = sorted(place for _, place in await depot.shards_of(digests))
+        places = sorted(place for _, place in await depot.lookups.shards_of(digests))
     if not places or _At((middle := places[len(places) // 2]).volume, middle.offset) < at:
         return None
     reach = middle.offset + limits.scrub_shards_bytes_max

@@ -13,15 +13,15 @@ from typing import Final, TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.blobs import record
-from mys3d.blobs.depot import Depot
+from mys3d.blobs import index_ranges, record
 from mys3d.blobs.depots import Depots
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
 from mys3d.blobs.joining import Joiner
-from mys3d.blobs.lookups import load_everywhere
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
+from mys3d.blobs.serving.depot import Depot, load_everywhere
+from mys3d.blobs.serving.reads import Reads
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable, message_of
 from mys3d.messages import Message, clauses
@@ -62,7 +62,7 @@ class StoreShards:
                 if (depot, key) not in held:
                     shares.setdefault(depot, []).append(Job(self._new(depot, key, shard, touch), [], running=[depot]))
             refusals += await _write(shares)
-        lost = [depot.directory.folder for depot, key in held if depot.find(key) is None]
+        lost = [depot.folder for depot, key in held if depot.lookups.find(key) is None]
         refusals += [Message("blobs.shard-lost", path=folder) for folder in lost]
         refusals += [depot.offline for depot in shares if depot.offline is not None]
         if refusals:
@@ -72,7 +72,7 @@ class StoreShards:
         """Its row keeps the touch of one that it replaces."""
         if depot.is_writing(key):  # the row being written has the touch of another put
             self._touches.touch(key + depot.id, touch)
-        before = depot.row_of(key)
+        before = depot.lookups.row_of(key)
         newest = touch if before is None else max(touch, before.touch)
         return NewBlob(shard.digest, (shard.data,), len(shard.data), newest, record.SHARD + shard.number, shard.pieces)
 
@@ -97,7 +97,7 @@ class StoreShards:
         """Return those that are held and verified, and touch them. The directories are read in parallel."""
         shares: dict[Depot, list[Key]] = {}
         for depot, key in records:
-            if depot.find(key) is not None:
+            if depot.lookups.find(key) is not None:
                 shares.setdefault(depot, []).append(key)
         if not shares:
             return {}
@@ -105,17 +105,17 @@ class StoreShards:
         async with trio.open_nursery() as nursery:
             for depot, keys in shares.items():
                 nursery.start_soon(_verify, depot, keys, sound)
-        held = {(depot, key): place for depot, key in sound if (place := depot.find(key)) is not None}
+        held = {(depot, key): place for depot, key in sound if (place := depot.lookups.find(key)) is not None}
         for (depot, key), place in held.items():
             if touch > place.touch or depot.is_writing(key):
                 self._touches.touch(key + depot.id, touch)
         return held
 
     async def read(self, digest: Digest, number: int, start: int, stop: int) -> Bytes | None:
-        return await self._read(digest, number, lambda depot, key, seconds: depot.read(key, start, stop, seconds))
+        return await self._read(digest, number, lambda depot, key, seconds: depot.reads.read(key, start, stop, seconds))
 
     async def read_whole(self, digest: Digest, number: int) -> Shard | None:
-        return await self._read(digest, number, Depot.read_shard)
+        return await self._read(digest, number, lambda depot, key, seconds: depot.reads.read_shard(key, seconds))
 
     async def join(self, digest: Digest, room: memoryview) -> bool:
         """The disks are read in parallel, and nothing is read or hashed on the loop."""
@@ -143,10 +143,10 @@ class StoreShards:
             except Damaged as error:
                 damaged = error
             except IndexLost as error:
-                depot.directory.report_index(error)
+                depot.monitor.report_index(error)
             except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
                 refusal = error
-        if refusal is not None and any(depot.find(key) is not None for depot in self._depots.each):
+        if refusal is not None and any(depot.lookups.find(key) is not None for depot in self._depots.each):
             raise refusal
         if damaged is not None:
             raise damaged
@@ -154,19 +154,19 @@ class StoreShards:
 
     def _attempts(self, key: Key) -> list[tuple[Depot, float]]:
         """Where to read, and for how long. Of several holders, each gets a short turn first."""
-        answering = (depot for depot in self._depots.each if depot.offline is None or not depot.lookups_may_wait([key]))
-        holders = [depot for depot in answering if depot.row_of(key) is not None]
+        answering = (depot for depot in self._depots.each if depot.offline is None or not depot.lookups.may_wait([key]))
+        holders = [depot for depot in answering if depot.lookups.row_of(key) is not None]
         holders.sort(key=lambda depot: (depot.offline is not None, depot.is_stalled()))
         short = [(depot, limits.disk_stalled_seconds) for depot in holders] if len(holders) > 1 else []
-        return short + [(depot, depot.patience_seconds()) for depot in holders]
+        return short + [(depot, depot.threads.patience_seconds()) for depot in holders]
 
     async def find(self, digests: Sequence[Digest], *, examines: bool = False) -> tuple[FoundShard, ...]:
         await trio.lowlevel.checkpoint()
         found: list[FoundShard] = []
         for depot in self._depots.each:
-            for key, place in await depot.shards_of(digests):
+            for key, place in await depot.lookups.shards_of(digests):
                 if (state := await _state_of(depot, key, place, examines=examines)) is not None:
-                    found.append(FoundShard(depot.shard_at(key), state, str(depot.directory.folder)))
+                    found.append(FoundShard(depot.shard_at(key), state, str(depot.folder)))
         order = {digest: position for position, digest in enumerate(digests)}
         return tuple(sorted(found, key=lambda each: (order[each.at.digest], each.at.number, each.at.directory)))
 
@@ -176,11 +176,11 @@ class StoreShards:
         records = []
         for depot in self._depots.each:
             try:
-                for key, _ in await depot.shards_of([digest]):
-                    if (found := await depot.fingerprint(key, depot.patience_seconds())) is not None:
+                for key, _ in await depot.lookups.shards_of([digest]):
+                    if (found := await depot.reads.fingerprint(key, depot.threads.patience_seconds())) is not None:
                         records.append(Fingerprinted(depot.shard_at(key), found[1]))
             except IndexLost as error:
-                depot.directory.report_index(error)
+                depot.monitor.report_index(error)
                 raise
             except Unavailable:
                 if depot.offline is None:
@@ -193,28 +193,28 @@ class StoreShards:
             return
         depot, key = found
         try:
-            await depot.quarantine_wrong(key, wrong.fingerprint, depot.patience_seconds())
+            await depot.quarantine_wrong(key, wrong.fingerprint, depot.threads.patience_seconds())
         except IndexLost as error:
-            depot.directory.report_index(error)
+            depot.monitor.report_index(error)
             raise
 
     def holds(self, at: ShardAt) -> bool:
         found = _record_at(at, self._serving())
-        return found is not None and found[0].find(found[1]) is not None
+        return found is not None and found[0].lookups.find(found[1]) is not None
 
     def records_of(self, digest: Digest) -> list[StoredShard]:
-        return self._records(lambda index: index.shards_of([digest]))
+        return self._records(lambda index: index_ranges.shards_of(index, [digest]))
 
     def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[StoredShard]:
-        return self._records(lambda index: index.stored_shards(partition, first, last))
+        return self._records(lambda index: index_ranges.stored_shards(index, partition, first, last))
 
     def _records(self, rows_of: Callable[[Index], list[tuple[Key, Place]]]) -> list[StoredShard]:
         found: list[StoredShard] = []
         for depot in self._depots.each:
             try:
-                rows = rows_of(depot.directory.index) if depot.offline is None else []
+                rows = rows_of(depot.index) if depot.offline is None else []
             except IndexLost as error:
-                depot.directory.report_index(error)
+                depot.monitor.report_index(error)
                 continue
             found += [StoredShard(depot.shard_at(key), row.length, not row.flags & QUARANTINED) for key, row in rows]
         return sorted(found, key=lambda each: (each.at.digest, each.at.number, each.at.directory))
@@ -224,7 +224,7 @@ class StoreShards:
         if found is None or found in self._busy:
             return False
         depot, key = found
-        if depot.is_writing(key) or depot.row_of(key) is None or self.touched(at) > touch_max:
+        if depot.is_writing(key) or depot.lookups.row_of(key) is None or self.touched(at) > touch_max:
             return False
         if not self._touches.remembers(GcEpoch(touch_max + 1)):  # the caller's registry lags behind others
             return False
@@ -235,7 +235,7 @@ class StoreShards:
         if found is None:
             return GcEpoch(0)
         depot, key = found
-        place = depot.row_of(key)
+        place = depot.lookups.row_of(key)
         return max(GcEpoch(0 if place is None else place.touch), self._touches.epoch_of(key + depot.id))
 
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
@@ -277,14 +277,14 @@ def _record_at(at: ShardAt, serving: dict[DirectoryId, Depot]) -> _Record | None
     return serving[at.directory], shard_key(at.digest, at.number)
 
 
-def _first_record(depots: Sequence[Depot], key: Key) -> tuple[Depot, Place] | None:
-    return next(((depot, place) for depot in depots if (place := depot.find(key)) is not None), None)
+def _first_record(depots: Sequence[Depot], key: Key) -> tuple[Reads, Place] | None:
+    return next(((depot.reads, place) for depot in depots if (place := depot.lookups.find(key)) is not None), None)
 
 
 async def _verify(depot: Depot, keys: Sequence[Key], sound: list[_Record]) -> None:
     for key in keys:
         await trio.lowlevel.checkpoint()  # cached shards are verified without yielding
-        if not depot.is_hung() and await depot.is_sound(key, depot.patience_seconds()):
+        if not depot.threads.is_hung() and await depot.reads.is_sound(key, depot.threads.patience_seconds()):
             sound.append((depot, key))
 
 
@@ -294,15 +294,17 @@ async def _write(shares: dict[Depot, list[Job]]) -> list[Message]:
     try:
         for depot, jobs in shares.items():
             size = sum(record.record_bytes(job.blob.length) for job in jobs)
-            if depot.is_hung():
+            if depot.threads.is_hung():
                 refusals.append(_no_answer(depot))
             elif not depot.has_room(size, len(shares)):
-                refusals.append(depot.offline or Message("blobs.full", path=depot.directory.folder))
+                refusals.append(depot.offline or Message("blobs.full", path=depot.folder))
             else:
                 writes.begin(depot, jobs)
                 continue
             jobs[0].running.clear()
-        while any(jobs[0].running and depot.offline is None and not depot.is_hung() for depot, jobs in shares.items()):
+        while any(
+            jobs[0].running and depot.offline is None and not depot.threads.is_hung() for depot, jobs in shares.items()
+        ):
             with trio.move_on_after(limits.disk_stalled_look_seconds):
                 await writes.ended.park()
             writes.is_eager = True
@@ -316,7 +318,7 @@ async def _write(shares: dict[Depot, list[Job]]) -> list[Message]:
 
 
 def _no_answer(depot: Depot) -> Message:
-    return depot.offline or Message("blobs.not-responding", path=depot.directory.folder)
+    return depot.offline or Message("blobs.not-responding", path=depot.folder)
 
 
 async def _state_of(depot: Depot, key: Key, place: Place, *, examines: bool) -> CopyState | None:
@@ -324,11 +326,11 @@ async def _state_of(depot: Depot, key: Key, place: Place, *, examines: bool) -> 
     if place.flags & QUARANTINED:
         return CopyState.DAMAGED
     try:
-        is_held = not examines or await depot.examine(key, depot.patience_seconds())
+        is_held = not examines or await depot.reads.examine(key, depot.threads.patience_seconds())
     except Damaged:
         return CopyState.DAMAGED
     except IndexLost as error:
-        depot.directory.report_index(error)
+        depot.monitor.report_index(error)
         return CopyState.UNREADABLE
     except Unavailable:
         return CopyState.UNREADABLE

@@ -7,7 +7,7 @@ its copies are no longer held, and the listeners are notified of the loss.
 
 import math
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from types import TracebackType
@@ -17,17 +17,16 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import compaction, scrubbing
-from mys3d.blobs.depot import Depot
 from mys3d.blobs.depots import Depots, Hardware, Owner
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.drives import disk_of_directory
 from mys3d.blobs.index import IndexLost
-from mys3d.blobs.late import take_back_late_disks
-from mys3d.blobs.lookups import load_everywhere, load_rows
+from mys3d.blobs.locations import Locations
+from mys3d.blobs.maintenance import Maintenance
 from mys3d.blobs.order import StoreOrder
-from mys3d.blobs.outside import Location
-from mys3d.blobs.record import Key, shard_key
+from mys3d.blobs.record import Key
+from mys3d.blobs.serving.depot import Depot, load_everywhere
 from mys3d.blobs.shards import StoreShards
 from mys3d.blobs.space import Space, measure
 from mys3d.blobs.tiers import Tiers
@@ -44,7 +43,6 @@ from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.ports import Buffer, Bytes, DiskUsage, Verification
-from mys3d.runtime.ticks import next_tick
 
 Folder = BlobsFolder  # its capacity is its weight among the directories
 
@@ -106,8 +104,8 @@ class BlobStore:
         self.order = StoreOrder(self._depots, self.disks, self._likely)
         self.tiers = Tiers(self._depots)
         self.is_quiet: Callable[[], bool] = lambda: False  # True: the disks are looked after less often
-        self._compacting = trio.Lock()  # one volume at a time: directories may share a disk, and so its reserve
-        self._background = trio.CancelScope()  # around the compaction that no one has asked for
+        self._maintenance = Maintenance(self._depots, self.disks, self.tiers, lambda: self.is_quiet())  # it is replaced
+        self.locations = Locations(self._depots, self.disks, self._likely)
 
     @property
     def depots(self) -> list[Depot]:
@@ -138,61 +136,10 @@ class BlobStore:
             await self.maintain()
 
     async def maintain(self, hours: compaction.Hours | None = None) -> None:
-        """Free the space of forgotten blobs, by holes at once and by compaction in time, and watch the disks."""
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._sweep)
-            nursery.start_soon(self._compact, hours)
-            nursery.start_soon(self._depots.watch, self.is_quiet)
-            nursery.start_soon(take_back_late_disks, self._depots)
-            nursery.start_soon(self.tiers.run)
-
-    async def _rest(self) -> None:
-        await next_tick(limits.quiet_disk_seconds if self.is_quiet() else limits.reclaim_seconds)
-
-    async def _sweep(self) -> None:
-        while True:
-            await self._rest()
-            for depot in self.depots:
-                await depot.punch_dead()
-            await self._depots.reopen_some()
-
-    async def _compact(self, hours: compaction.Hours | None) -> None:
-        looked_at = trio.current_time()
-        while True:
-            await self._rest()
-            staying = [depot for depot in self.depots if depot.offline is None and not depot.is_leaving]
-            pressures = {depot: depot.directory.space().pressure for depot in staying}
-            pause_seconds = (1 - max(pressures.values(), default=0)) * limits.compaction_pause_seconds
-            if trio.current_time() - looked_at >= pause_seconds:
-                looked_at = trio.current_time()
-                await self._compact_each(sorted(pressures, key=pressures.__getitem__, reverse=True), hours)
-
-    async def _compact_each(self, depots: Sequence[Depot], hours: compaction.Hours | None) -> None:
-        """Each directory gets a limited turn, so that one with much to do does not keep a full one waiting."""
-        requests_count = self.disks.requests_count
-
-        def may_hurry() -> bool:
-            nonlocal requests_count
-            before, requests_count = requests_count, self.disks.requests_count
-            return hours is not None and hours.is_in_window() and before == requests_count
-
-        async with self._compacting:
-            with trio.CancelScope() as self._background:
-                for depot in depots:
-                    if hours is not None and await hours.must_wait():
-                        return
-                    await depot.compact(seconds=limits.compaction_pause_seconds, may_hurry=may_hurry)
+        await self._maintenance.run(hours)
 
     async def reclaim(self, *, purges: bool) -> list[Message]:
-        self._background.cancel()  # it is slow on purpose; what it has copied stays copied
-        async with self._compacting:
-            goal = compaction.PURGE if purges else compaction.RECLAIM
-            blockers = [await depot.compact(goal) for depot in self.depots]
-        blockers += [Message("reclaim.disk-offline", path=folder) for folder in self._depots.absent]
-        if purges:
-            unreadable = [depot.directory.folder for depot in self.depots if depot.directory.unreadable_count]
-            blockers += [Message("reclaim.unreadable-volumes", path=folder) for folder in unreadable]
-        return [blocker for blocker in blockers if blocker]
+        return await self._maintenance.reclaim(purges=purges)
 
     async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
         length = sum(map(len, data))
@@ -209,7 +156,7 @@ class BlobStore:
         digests = [digest for digest, _ in blobs]
         await self.load_rows(digests)
         with self._writer.requesting(digests):
-            known = {digest for depot in self.depots for digest in depot.held_among(digests)}
+            known = {digest for depot in self.depots for digest in depot.lookups.held_among(digests)}
             jobs = []
             for digest, data in blobs:
                 done = await self._verified(digest, touch, 1) if digest in known else []
@@ -265,13 +212,13 @@ class BlobStore:
         depots = self._depots.each
         for depot, seconds in [(depots[0], math.inf)] if len(depots) == 1 else self._attempts(digest):
             try:
-                await load_rows(depot, [digest], seconds)
-                data = await depot.read(digest, start, stop, seconds)
+                await depot.lookups.load([digest], seconds)
+                data = await depot.reads.read(digest, start, stop, seconds)
             except Damaged as error:
                 damaged = error
                 continue
             except IndexLost as error:
-                depot.directory.report_index(error)
+                depot.monitor.report_index(error)
                 continue
             except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
                 refusal = error
@@ -290,8 +237,10 @@ class BlobStore:
         for depot in self._likely(digest):
             yield depot, patience
         serving = [depot for depot in self.depots if depot.offline is None]
-        holders = [depot for depot in serving if depot.lookups_may_wait([digest]) or depot.find(digest) is not None]
-        for depot in sorted(holders, key=Depot.stalled_seconds):
+        holders = [
+            depot for depot in serving if depot.lookups.may_wait([digest]) or depot.lookups.find(digest) is not None
+        ]
+        for depot in sorted(holders, key=lambda depot: depot.threads.stalled_seconds()):
             yield depot, math.inf
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
@@ -311,15 +260,15 @@ class BlobStore:
         """Examines every copy. One good copy is enough: the others are made again from it."""
         good, bad = list[str](), [Copy(CopyState.MISSING)]
         for depot in self._likely(digest):
-            folder = str(depot.directory.folder)
+            folder = str(depot.folder)
             try:
-                await load_rows(depot, [digest])
-                if await depot.examine(digest):
+                await depot.lookups.load([digest])
+                if await depot.reads.examine(digest):
                     good.append(folder)
             except Damaged:
                 bad.append(Copy(CopyState.DAMAGED, folder))
             except IndexLost as error:
-                depot.directory.report_index(error)
+                depot.monitor.report_index(error)
             except Unavailable:
                 bad.append(Copy(CopyState.UNREADABLE, folder))
         return Copy(CopyState.GOOD, good[0], further_directories=tuple(good[1:])) if good else bad[-1]
@@ -339,56 +288,34 @@ class BlobStore:
             return []
         held = set()
         for depot in self.depots:
-            held |= await depot.held_of(blobs[0].digest, blobs[-1].digest)
+            held |= await depot.lookups.held_of(blobs[0].digest, blobs[-1].digest)
         return [blob for blob in blobs if blob.digest not in held]
 
-    def locate(self, digest: Digest) -> Location | None:
-        """Where another process can read a held blob."""
-        self.disks.requests_count += 1
-        for depot in self._likely(digest):
-            if (place := depot.find(digest)) is not None:
-                return bytes(depot.directory.folder), place
-        return None
-
-    def locate_shard(self, digest: Digest, number: int) -> Location | None:
-        """Where another process can read a held shard, under the key `record.shard_key(digest, number)`."""
-        self.disks.requests_count += 1
-        key = shard_key(digest, number)
-        for depot in sorted(self.depots, key=Depot.is_stalled):
-            if (place := depot.find(key)) is not None:
-                return bytes(depot.directory.folder), place
-        return None
-
-    def begin_waking(self, folders: Collection[bytes]) -> None:
-        """Another process waits for these directories. If one spins up, waking it makes that known to this node."""
-        serving = (depot.directory.folder for depot in self.depots if folders and depot.offline is None)
-        self._depots.world.spindles.begin_waking(folder for folder in serving if bytes(folder) in folders)
-
     def holds(self, digest: Digest) -> bool:
-        return any(depot.find(digest) is not None for depot in self.depots)
+        return any(depot.lookups.find(digest) is not None for depot in self.depots)
 
     async def look_up(self, digest: Digest) -> bool:
         """It asks the directories in the order of a read, so it waits for no other disks than that would."""
         for depot in self._likely(digest):
             await load_everywhere([depot], [digest])
-            if depot.find(digest) is not None:
+            if depot.lookups.find(digest) is not None:
                 return True
         return False
 
     def lookups_may_wait(self, keys: Sequence[Key]) -> bool:
-        return any(depot.lookups_may_wait(keys) for depot in self.depots)
+        return any(depot.lookups.may_wait(keys) for depot in self.depots)
 
     async def load_rows(self, keys: Sequence[Key]) -> None:
         """Return when looking up these records needs no sleeping disk."""
         await load_everywhere(self.depots, keys)
 
     def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[BlobRef]:
-        found = {blob.digest: blob for depot in self.depots for blob in depot.stored(partition, first, last)}
+        found = {blob.digest: blob for depot in self.depots for blob in depot.lookups.stored(partition, first, last)}
         return [found[digest] for digest in sorted(found)]
 
     def touched(self, digest: Digest) -> GcEpoch:
         """The newest GC epoch in which a write needed a held blob. 0: unknown."""
-        places = [place for depot in self.depots if (place := depot.find(digest)) is not None]
+        places = [place for depot in self.depots if (place := depot.lookups.find(digest)) is not None]
         return max([self._touches.epoch_of(digest), *(GcEpoch(place.touch) for place in places)])
 
     def usage(self) -> DiskUsage:

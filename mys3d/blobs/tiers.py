@@ -12,9 +12,10 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depot import Depot
-from mys3d.blobs.depots import Depots, Lineup
+from mys3d.blobs.depots import Depots
 from mys3d.blobs.index import IndexLost
+from mys3d.blobs.lineup import Lineup
+from mys3d.blobs.serving.depot import Depot
 from mys3d.errors import Unavailable
 
 log = structlog.get_logger("mys3d.blobs")
@@ -42,7 +43,7 @@ class Tiers:
             if lineup.ssds and depot not in lineup.ssds:
                 await _fill_filter(depot)
             else:
-                depot.directory.index.drop_filter()
+                depot.index.drop_filter()
 
     def _note_room(self, lineup: Lineup) -> None:
         """The margin keeps a disk at its limit from starting one comparison after the other."""
@@ -55,14 +56,14 @@ class Tiers:
 
 async def _fill_filter(depot: Depot) -> None:
     """Give an index a filter, unless it has one or is too large. After a failure, a later call begins again."""
-    index = depot.directory.index
+    index = depot.index
     if index.has_filter or index.blobs_count > limits.index_filter_blobs_max:
         return
     try:
-        start = await depot.read_in_thread(partial(index.fill_filter, None))
+        start = await depot.reads.read_in_thread(partial(index.fill_filter, None))
         while start is not None:
-            start = await depot.read_in_thread(partial(index.fill_filter, start))
+            start = await depot.reads.read_in_thread(partial(index.fill_filter, start))
     except IndexLost as error:
-        depot.directory.report_index(error)
+        depot.monitor.report_index(error)
     except Unavailable as error:
-        log.info("blobs.no_filter", folder=str(depot.directory.folder), why=str(error))
+        log.info("blobs.no_filter", folder=str(depot.folder), why=str(error))

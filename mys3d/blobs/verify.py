@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from mys3d import limits
-from mys3d.blobs import record
+from mys3d.blobs import index_ranges, record
 from mys3d.blobs.directory import Directory
 from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
@@ -135,7 +135,7 @@ def _verify_indexed(
     directory: Directory, reader: Reader, number: int, gaps: Sequence[tuple[int, int]], step: Step
 ) -> None:
     """Verify what the index expects in ranges of a volume that have no readable header."""
-    for key, place in sorted(directory.index.within(number, gaps), key=lambda each: each[1]):
+    for key, place in sorted(index_ranges.within(directory.index, number, gaps), key=lambda each: each[1]):
         if directory.offline is not None:
             break
         _verify_blob(reader, key, place, step)

@@ -1,10 +1,11 @@
-"""Check a path before it becomes a directory of a running node.
+"""Check a path before it becomes a directory of a running node, and the room before a directory leaves.
 
 Invariant: nothing is written. What belongs to someone else is refused; what only looks like a mistake is a doubt, which
 the operator may override. A directory that this node has had before needs no further proof.
 """
 
 import os
+from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -14,12 +15,14 @@ from mys3d.blobs import identity
 from mys3d.blobs.depots import Depots
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.roster import BLOBS, is_same_place
+from mys3d.blobs.serving.depot import Depot
 from mys3d.blobs.volume import list_volumes
 from mys3d.disks import devices
 from mys3d.errors import Reason, Rejected
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists, is_directory, nearest_existing
 from mys3d.messages import Message, Remedy
+from mys3d.placement.copies import usable_bytes
 from mys3d.ports import NewDisk
 
 _ROOT: Final = Path("/")
@@ -87,7 +90,7 @@ def _refuse_overlap(depots: Depots, folder: Path, replaced: Path | None) -> None
     for path in depots.folders:
         other = Path(os.path.realpath(path))
         if path == folder == replaced:
-            if any(depot.directory.folder == path and depot.offline is None for depot in depots.each):
+            if any(depot.folder == path and depot.offline is None for depot in depots.each):
                 raise _refusal(Message("disks.directory-in-service", path=path))
         elif is_same_place(path, folder):
             raise _refusal(Message("disks.already-a-directory", path=path))
@@ -142,12 +145,12 @@ def _content(folder: Path) -> list[str]:
 def _doubts_of_disk(depots: Depots, folder: Path, disk: str, replaced: Path | None) -> list[Message]:
     if (point := devices.missing_mount(folder)) is not None:
         return [Message("disks.not-mounted", path=folder, point=point)]
-    others = [depot for depot in depots.each if depot.offline is None and depot.directory.folder != replaced]
+    others = [depot for depot in depots.each if depot.offline is None and depot.folder != replaced]
     names = devices.merged([disk, *(depot.own_disk for depot in others)])
     for depot in others:
         if names[depot.own_disk] == names[disk]:
-            return [Message("disks.same-disk", path=folder, disk=disk, other=depot.directory.folder)]
-    for place in (_ROOT, *(devices.mount_of(depot.directory.folder).parent for depot in others)):
+            return [Message("disks.same-disk", path=folder, disk=disk, other=depot.folder)]
+    for place in (_ROOT, *(devices.mount_of(depot.folder).parent for depot in others)):
         if devices.overlap(depots.hardware.disk_of(place), disk) and not _is_mounted_below(folder, place):
             return [Message("disks.same-file-system", path=folder, place=place)]
     return []
@@ -159,3 +162,27 @@ def _is_mounted_below(folder: Path, place: Path) -> bool:
 
 def _refusal(why: Message) -> Rejected:
     return Rejected(Reason.INVALID_COMMAND, why)
+
+
+def check_rest(depots: Depots, leaving: Depot, new: NewDisk | None) -> None:
+    """Raise Rejected unless the directories that stay can hold all copies.
+
+    Shards may go to other nodes, so their room is judged for the whole cluster (admin/topology/replanning.py)."""
+    lineup, folder = depots.lineup(), leaving.folder
+    staying = [depot for depot in lineup.serving if depot is not leaving and not depot.is_leaving]
+    sizes: Counter[str] = Counter({} if new is None else {new.disk: new.room_bytes})
+    for depot in staying:
+        sizes[depot.disk] += _copy_bytes(depot) + depot.directory.reclaimable_bytes
+    for depot in {(depot.disk, depot.device): depot for depot in staying}.values():
+        sizes[depot.disk] += max(0, depot.directory.space().disk_room_bytes)
+    count = lineup.copies_count
+    if len(sizes) < count:
+        refusal = Message("disks.too-few-for-copies", path=folder, count=count, left=len(sizes))
+        raise Rejected(Reason.STILL_NEEDED, refusal)
+    needed = sum(map(_copy_bytes, lineup.serving)) // count
+    if (usable := usable_bytes(list(sizes.values()), count)) < needed:
+        raise Rejected(Reason.STILL_NEEDED, Message("disks.no-room-left", path=folder, room=usable, held=needed))
+
+
+def _copy_bytes(depot: Depot) -> int:
+    return depot.index.held_bytes - depot.index.shards.held_bytes

@@ -14,12 +14,13 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depot import Depot
-from mys3d.blobs.depots import Depots, Lineup
+from mys3d.blobs.depots import Depots
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.index import Place
+from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count
+from mys3d.blobs.serving.depot import Depot
 from mys3d.errors import Damaged, Unavailable, message_of
 from mys3d.messages import Message, clauses
 from mys3d.model.digest import Digest, partition_of
@@ -144,14 +145,14 @@ class Writer:
 
     def places(self, digest: Digest) -> dict[Depot, Place]:
         """The directories in service that hold a blob."""
-        return {depot: place for depot in self._depots.each if (place := depot.find(digest)) is not None}
+        return {depot: place for depot in self._depots.each if (place := depot.lookups.find(digest)) is not None}
 
     async def verified(self, digest: Digest, holders: Sequence[Depot], disks_min: int) -> list[Depot]:
         """As many of `holders` as are wanted, on different disks in service, whose copy is known to be right."""
         found: dict[str, Depot] = {}
         for depot in sorted(holders, key=Depot.is_stalled):
             is_needed = len(found) < self.wanted(disks_min) and depot.disk not in found
-            if is_needed and await depot.is_sound(digest, self.patience_seconds()):
+            if is_needed and await depot.reads.is_sound(digest, self.patience_seconds()):
                 found[depot.disk] = depot
         return _serving(list(found.values()))
 
@@ -163,7 +164,7 @@ class Writer:
         refusal: Unavailable | None = None
         for depot in sorted(holders, key=Depot.is_stalled):
             try:
-                data = await depot.read(digest, 0, limits.blob_bytes_max)
+                data = await depot.reads.read(digest, 0, limits.blob_bytes_max)
             except Damaged:  # it is quarantined and reported
                 continue
             except Unavailable as error:

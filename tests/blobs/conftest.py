@@ -152,7 +152,7 @@ def _rot(blobs: BlobStore, digest: Digest) -> None:
     """Flip one bit in the data of a held blob."""
     place = blobs.depots[0].directory.index.find(digest)
     assert place is not None
-    fd = blobs.depots[0].directory._volumes[place.volume].fd
+    fd = blobs.depots[0].directory.shelf[place.volume].fd
     offset = place.offset + record.header_bytes(place.length)
     os.pwrite(fd, bytes([os.pread(fd, 1, offset)[0] ^ 1]), offset)
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.depot import Depot
 from mys3d.blobs.disks import StoreDisks
+from mys3d.blobs.serving.depot import Depot
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
@@ -112,7 +112,7 @@ class Machine:
         return next(depot for depot in self.blobs.depots if depot.directory.folder == self.folder(name))
 
     def holders(self, number: int) -> list[str]:
-        found = (depot for depot in self.blobs.depots if depot.find(name_of(number)) is not None)
+        found = (depot for depot in self.blobs.depots if depot.lookups.find(name_of(number)) is not None)
         return sorted(self._name_of(depot.directory.folder) for depot in found)
 
     def preferred(self, number: int) -> list[str]:
@@ -141,10 +141,10 @@ class Machine:
 
     def rot(self, name: str, number: int) -> None:
         depot = self.depot(name)
-        place = depot.find(name_of(number))
+        place = depot.lookups.find(name_of(number))
         assert place is not None
-        os.pwrite(depot.directory._volumes[place.volume].fd, b"?", place.offset + record.header_bytes(place.length))
-        depot._verified.discard(name_of(number))  # as after a day
+        os.pwrite(depot.directory.shelf[place.volume].fd, b"?", place.offset + record.header_bytes(place.length))
+        depot.reads._verified.discard(name_of(number))  # as after a day
 
     def suspicions(self) -> list[tuple[int | None, int]]:
         heard: list[tuple[int | None, int]] = []

@@ -27,12 +27,12 @@ def rot_shard(blobs: BlobStore, where: ShardAt, *, in_header: bool = False) -> N
     """Flip one bit of a held shard, a day after it was last verified."""
     depot = next(depot for depot in blobs.depots if depot.name == where.directory)
     key = record.shard_key(where.digest, where.number)
-    place = depot.find(key)
+    place = depot.lookups.find(key)
     assert place is not None
-    fd = depot.directory._volumes[place.volume].fd
+    fd = depot.directory.shelf[place.volume].fd
     offset = place.offset + (5 if in_header else record.header_bytes(place.length) + place.length - 1)
     os.pwrite(fd, bytes([os.pread(fd, 1, offset)[0] ^ 1]), offset)
-    depot._verified_shards.discard(key)
+    depot.reads._verified_shards.discard(key)
 
 
 WRITER = """

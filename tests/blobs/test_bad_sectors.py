@@ -21,7 +21,7 @@ def filled(new_blob):
     def fill(directory):
         blobs = [new_blob(seed, LENGTH) for seed in range(20)]
         directory.commit(blobs)
-        return directory._volumes[1], [directory.index.find(each.digest).offset for each in blobs]
+        return directory.shelf[1], [directory.index.find(each.digest).offset for each in blobs]
 
     return fill
 
@@ -83,7 +83,7 @@ def test_the_records_around_bad_sectors_are_found(open_directory, filled, monkey
 def test_small_records_just_before_a_bad_sector_are_found(open_directory, new_blob, monkeypatch):
     directory = open_directory()
     directory.commit([new_blob(seed, 176) for seed in range(48)])  # 16 in each sector
-    volume = directory._volumes[1]
+    volume = directory.shelf[1]
     spoil(monkeypatch, volume.path, 2 * SECTOR)
     assert len(list(scan.headers_around_bad_sectors(volume, lambda _: None))) == 32
     directory.close()

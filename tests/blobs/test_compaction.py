@@ -8,23 +8,18 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import pytest
-import trio
-import trio.testing
 
 from mys3d import limits
-from mys3d.blobs import compaction, record
+from mys3d.blobs import compaction, reclaiming, record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Index, IndexLost, Use
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import Space
-from mys3d.blobs.store import BlobStore
 from mys3d.errors import Damaged, Unavailable
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest
-from mys3d.model.names import GcEpoch
 from tests.blobs.fuse import Fuse, burning_index
 from tests.blobs.goals import calm
-from tests.harness.waiting import until
 
 Open = Callable[..., Directory]
 Write = Callable[..., NewBlob]
@@ -168,7 +163,7 @@ def test_a_read_under_way_finishes_and_a_later_one_finds_the_copy(
     compact(directory, 1)
     assert os.pread(pinned.fd, 4, old.offset) == record.MAGIC  # the file is unlinked but still open
     directory.unpin(pinned)
-    directory.punch_dead()
+    reclaiming.punch_dead(directory)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(pinned.fd)
     with pytest.raises(Damaged, match="is missing"):
@@ -282,7 +277,7 @@ def test_neither_a_volume_without_rows_nor_a_crash_before_its_removal_costs_a_re
     first.commit([new_blob(seed, 3 * MIB) for seed in range(3)])
     for seed in range(2):
         first.forget(new_blob(seed, 3 * MIB).digest)
-    first.punch_dead()
+    reclaiming.punch_dead(first)
     first.close()
     shutil.rmtree(first.folder / "index")
     second = open_directory()
@@ -305,7 +300,7 @@ def test_a_rebuilt_index_prefers_a_record_to_its_torn_copy(
     first.index.flush()
     first.move([(each, first.index.find(each.key)) for each in blobs])
     torn = first.index.find(blobs[0].key)
-    os.pwrite(first._volumes[torn.volume].fd, bytes(512), torn.offset + 512)  # the power went during the sync
+    os.pwrite(first.shelf[torn.volume].fd, bytes(512), torn.offset + 512)  # the power went during the sync
     crash(first)
     second = open_directory()
     second.commit([new_blob(3)])  # its header says that all before it was synced
@@ -318,7 +313,7 @@ def test_a_rebuilt_index_prefers_a_record_to_its_torn_copy(
     third.close()
 
 
-@pytest.mark.parametrize("free", [compaction.remove_empty, Directory.punch_dead])
+@pytest.mark.parametrize("free", [compaction.remove_empty, reclaiming.punch_dead])
 def test_space_is_not_freed_in_another_directory_that_has_taken_the_path(
     open_directory: Open, new_blob: Write, tmp_path: Path, free: Callable[[Directory], int]
 ) -> None:
@@ -332,7 +327,7 @@ def test_space_is_not_freed_in_another_directory_that_has_taken_the_path(
     directory.commit(blobs)
     for each in blobs[:2]:
         directory.forget(each.key)
-    directory._volumes._close_surplus(0)  # as on a disk with more volumes than open files
+    directory.shelf._close_surplus(0)  # as on a disk with more volumes than open files
     directory.folder.rename(tmp_path / "away")
     waiting.rename(directory.folder)
     with contextlib.suppress(Unavailable):
@@ -354,96 +349,12 @@ def test_records_are_not_moved_into_a_volume_whose_file_was_deleted(open_directo
     second.close()
 
 
-async def test_the_store_compacts_by_itself_and_reads_go_on(
-    open_store: Callable[[], BlobStore], blob: Build, new_blob: Write, autojump_clock: object
-) -> None:
-    async with open_store() as blobs:
-        directory = blobs.depots[0].directory
-        living = fill(directory, new_blob)
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(blobs.maintain)
-            while directory.volume_numbers()[0] < 3:
-                for seed in sorted(living)[::20]:
-                    name, data = blob(seed, LENGTH)
-                    assert await blobs.read(name, 0, LENGTH) == data
-                await trio.sleep(limits.compaction_pause_seconds)
-            nursery.cancel_scope.cancel()
-        assert directory.volume_numbers()[0] == 3
-        assert blobs.usage().blobs_count == len(living)
-
-
-async def test_a_read_that_finds_its_volume_removed_reads_the_copy(
-    open_store: Callable[[], BlobStore], blob: Build, new_blob: Write
-) -> None:
-    async with open_store() as blobs:
-        depot = blobs.depots[0]
-        fill(depot.directory, new_blob)
-        name, data = blob(0, LENGTH)
-        real = depot._reader.read_waiting
-
-        def compact_first(*words):  # type: ignore[no-untyped-def]
-            depot._reader.read_waiting = real
-            compact(depot.directory, 1)
-            return real(*words)
-
-        depot._reader.read_waiting = compact_first
-        depot._reader.nowait = False
-        assert await blobs.read(name, 0, LENGTH) == data
-        assert depot.damages_count == 0
-
-
-async def test_damage_found_by_a_compaction_is_reported_and_quarantined(
-    open_store: Callable[[], BlobStore], blob: Build, new_blob: Write, rot: Callable[[BlobStore, Digest], None]
-) -> None:
-    async with open_store() as blobs:
-        depot = blobs.depots[0]
-        fill(depot.directory, new_blob)
-        reported: list[bool] = []
-        name = blob(9, LENGTH)[0]
-        blobs.subscribe_losses(lambda: reported.append(blobs.holds(name)))
-        rot(blobs, name)
-        for _ in range(3):
-            await depot.compact()
-        await trio.testing.wait_all_tasks_blocked()
-        assert reported == [False]
-        assert depot.directory.volume_numbers()[0] == 1
-        await blobs.put(name, [blob(9, LENGTH)[1]], GcEpoch(9))
-        await depot.compact()
-        assert depot.directory.volume_numbers()[0] == 3
-
-
-async def test_a_full_or_broken_disk_only_ends_the_compaction(
-    open_store: Callable[[], BlobStore], new_blob: Write, disk, break_index: Callable[..., None]
-) -> None:
-    async with open_store() as blobs:
-        depot = blobs.depots[0]
-        fill(depot.directory, new_blob)
-        disk.write_errno = errno.ENOSPC
-        await depot.compact()
-        assert depot.offline is None
-        disk.write_errno = errno.EIO
-        await depot.compact()
-        assert depot.offline is not None
-        await depot.compact()  # nothing is tried any more
-        assert depot.directory.volume_numbers() == [1, 2, 3]
-
-
-async def test_an_index_that_breaks_in_a_compaction_takes_its_directory_offline(
-    open_store: Callable[[], BlobStore], new_blob: Write, break_index: Callable[..., None]
-) -> None:
-    async with open_store() as blobs:
-        fill(blobs.depots[0].directory, new_blob)
-        break_index(blobs.depots[0].directory)
-        await blobs.depots[0].compact()
-        assert blobs.depots[0].offline is not None
-
-
 @pytest.fixture
 def scans(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     """Every index counts as large. Returns where its scans began."""
-    starts, scan = [], Index._scan
+    starts, scan = [], Index.scan
     monkeypatch.setattr(limits, "index_scan_rows_max", 0)
-    monkeypatch.setattr(Index, "_scan", lambda self, start, stop: starts.append(start) or scan(self, start, stop))
+    monkeypatch.setattr(Index, "scan", lambda self, start, stop: starts.append(start) or scan(self, start, stop))
     return starts
 
 
@@ -458,7 +369,7 @@ def test_a_large_index_is_not_scanned_to_remove_a_volume(
     directory.commit([new_blob(1000, length)])
     for each in blobs:
         directory.forget(each.digest)
-    directory.punch_dead()
+    reclaiming.punch_dead(directory)
     scans.clear()
     assert compaction.remove_empty(directory) == 1
     assert not scans
@@ -481,23 +392,3 @@ def test_a_volume_that_only_counts_as_empty_stays_with_a_large_index(
         compaction.remove_empty(directory)
     assert path.exists() and bool(scans) == is_header_damaged
     directory.close()
-
-
-async def test_compaction_waits_for_the_window_and_does_not_rest_in_it(
-    open_store: Callable[[], BlobStore], new_blob: Write, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(limits, "compaction_bytes_per_second", 1)
-    opens_at = trio.current_time() + 5 * limits.compaction_pause_seconds
-
-    async def must_wait() -> bool:
-        return trio.current_time() < opens_at
-
-    async with open_store() as blobs, trio.open_nursery() as nursery:
-        directory = blobs.depots[0].directory
-        fill(directory, new_blob)
-        nursery.start_soon(blobs.maintain, compaction.Hours(must_wait, lambda: trio.current_time() >= opens_at))
-        await trio.sleep_until(opens_at - 1)
-        assert directory.volume_numbers()[0] == 1
-        # At its usual rate, one blob would take so long.
-        await until(lambda: directory.volume_numbers()[0] >= 3, LENGTH, pause=limits.compaction_pause_seconds)
-        nursery.cancel_scope.cancel()

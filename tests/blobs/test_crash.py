@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
 from mys3d import limits
-from mys3d.blobs import compaction, record
+from mys3d.blobs import compaction, index_ranges, reclaiming, record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import Space
@@ -91,7 +91,7 @@ class Crashes(RuleBasedStateMachine):
 
     @rule()
     def reclaim(self) -> None:
-        self.directory.punch_dead()
+        reclaiming.punch_dead(self.directory)
 
     @rule()
     def compact(self) -> None:
@@ -172,7 +172,7 @@ class Crashes(RuleBasedStateMachine):
     @invariant()
     def every_held_shard_is_whole_and_counted(self) -> None:
         index, reader = self.directory.index, Reader(self.directory)
-        shards = index._shards(b"c", b"d")
+        shards = index_ranges._shards(index, b"c", b"d")
         for key, place in shards:
             reader.read_waiting(key, place, 0, place.length)
         assert index.shards == (len(shards), sum(record.record_bytes(place.length) for _, place in shards), 0)

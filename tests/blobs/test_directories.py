@@ -21,7 +21,7 @@ from mys3d.filesystem import durable
 from mys3d.limits import GIB, MIB
 from mys3d.messages import verbatim
 from mys3d.model.digest import Digest
-from mys3d.model.names import GcEpoch, Partition
+from mys3d.model.names import GcEpoch
 from mys3d.ports import Buffer
 
 Build = Callable[..., tuple[Digest, bytes]]
@@ -76,19 +76,6 @@ def of(blobs: BlobStore, name: str):  # type: ignore[no-untyped-def]
     return next(depot for depot in blobs.depots if depot.directory.folder.name == name)
 
 
-async def test_blobs_are_shared_by_weight_and_read_back_wherever_they_are(open_several: Open, blob: Build) -> None:
-    async with open_several("ab", [GIB, 3 * GIB]) as blobs:
-        names = await fill(blobs, blob, 400)
-        counts = {each.path[-1]: each.blobs_count for each in blobs.usage().directories}
-        assert 60 < counts["a"] < 140
-        assert counts["a"] + counts["b"] == blobs.usage().blobs_count == 400
-        for seed, name in enumerate(names):
-            assert await blobs.read(name, 0, 100) == blob(seed, 100)[1]
-            assert await blobs.have(name, EPOCH)
-        every = [blob.digest for number in range(limits.partitions_count) for blob in blobs.stored(Partition(number))]
-        assert every == sorted(names)
-
-
 async def test_usage_is_the_sum_of_the_file_systems(open_several: Open, disks: Disks) -> None:
     disks.free = {"a": 100 * MIB, "b": 50 * MIB}
     async with open_several() as blobs:
@@ -139,7 +126,7 @@ async def test_a_failed_directory_loses_only_its_own_blobs_and_they_can_be_put_a
         names = await fill(blobs, blob, 60)
         reported: list[int] = []
         blobs.subscribe_losses(lambda: reported.append(blobs.usage().blobs_count))
-        lost = [name for name in names if of(blobs, "a").find(name) is not None]
+        lost = [name for name in names if of(blobs, "a").lookups.find(name) is not None]
         of(blobs, "a").directory.report_fault(verbatim("its sync failed"))
         await trio.testing.wait_all_tasks_blocked()
         assert 0 < len(lost) < 60
@@ -171,7 +158,7 @@ async def test_a_write_that_fails_in_one_directory_goes_to_the_other_at_once(
         broken.add("a")
         after = await fill(blobs, blob, 20, first=20)
         assert [depot.offline is not None for depot in blobs.depots] == [True, False]
-        assert all(blobs.depots[1].find(name) is not None for name in after)
+        assert all(blobs.depots[1].lookups.find(name) is not None for name in after)
         assert 0 < sum(blobs.holds(name) for name in before) < 20
         broken.add("b")
         with pytest.raises(Unavailable, match="offline"):
@@ -185,7 +172,7 @@ async def test_three_damaged_blobs_within_a_minute_take_a_directory_offline_if_t
     folders = [Folder(tmp_path / name) for name in "ab"]
     async with BlobStore(folders, CLUSTER, space=disks.space, monotonic=lambda: minutes[0] * 60) as blobs:
         names = await fill(blobs, blob, 60)
-        mine = [name for name in names if blobs.depots[0].find(name) is not None]
+        mine = [name for name in names if blobs.depots[0].lookups.find(name) is not None]
         for name in mine[:4]:
             assert blobs.depots[0].offline is None
             rot(blobs, name)
@@ -206,7 +193,7 @@ async def test_a_damaged_directory_stays_in_service_while_the_others_lack_space(
 ) -> None:
     async with open_several() as blobs:
         names = await fill(blobs, blob, 60)
-        mine = [name for name in names if blobs.depots[0].find(name) is not None]
+        mine = [name for name in names if blobs.depots[0].lookups.find(name) is not None]
         disks.free["b"] = 50 * MIB
         for name in mine[:7]:
             rot(blobs, name)
@@ -232,7 +219,7 @@ async def test_a_damaged_copy_does_not_hide_a_good_one_in_another_directory(
         rot(blobs, name)
         assert await blobs.read(name, 0, 100) == data
         assert blobs.holds(name)
-        assert not blobs.depots[0].find(name)
+        assert not blobs.depots[0].lookups.find(name)
         assert blobs.forget(name, EPOCH)
         assert not blobs.holds(name)
 
@@ -375,7 +362,7 @@ async def test_damage_read_from_an_offline_directory_is_not_marked_there(
         with pytest.raises(Damaged):
             await blobs.read(name, 0, 100)
         assert blobs.depots[0].directory.index.find(name) is not None
-        assert blobs.depots[0].damages_count == 0
+        assert blobs.depots[0].reads.damages_count == 0
 
 
 async def test_a_roster_that_cannot_be_written_stops_the_start(tmp_path: Path, disks: Disks) -> None:
@@ -401,7 +388,7 @@ async def test_a_disk_that_turns_read_only_goes_offline_alone_and_can_be_read(
     folders = [Folder(tmp_path / name) for name in "ab"]
     async with BlobStore(folders, CLUSTER, space=disks.space, calls=DiskCalls(write=write)) as blobs:
         names = await fill(blobs, blob, 40)
-        mine = [name for name in names if blobs.depots[0].find(name) is not None]
+        mine = [name for name in names if blobs.depots[0].lookups.find(name) is not None]
         read_only.add("a")
         await fill(blobs, blob, 20, first=100)
         assert "Read-only" in blobs.usage().directories[0].offline

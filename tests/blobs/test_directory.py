@@ -12,7 +12,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import directory as directory_module
-from mys3d.blobs import record
+from mys3d.blobs import index_ranges, record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.identity import claim
 from mys3d.blobs.space import measure
@@ -32,7 +32,11 @@ def held(directory: Directory, *digests: Digest) -> list[bool]:
 
 
 def rows_of(directory: Directory) -> dict[Digest, tuple[int, ...]]:
-    names = [blob.digest for number in range(limits.partitions_count) for blob in directory.index.stored(number)]
+    names = [
+        blob.digest
+        for number in range(limits.partitions_count)
+        for blob in index_ranges.stored(directory.index, number)
+    ]
     return {digest: directory.index.find(digest)[:4] for digest in names}
 
 

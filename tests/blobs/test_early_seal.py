@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
-from mys3d.blobs import compaction, volume
+from mys3d.blobs import compaction, reclaiming, volume
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
+from mys3d.blobs.serving import compactor
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore
 from mys3d.disks.states import State
@@ -104,7 +105,7 @@ def test_punched_out_bytes_count_as_free(open_directory: Open, new_blob: Write) 
     directory.commit([new_blob(seed, 256 * KIB) for seed in range(17)])
     for seed in range(16):
         directory.forget(new_blob(seed, 256 * KIB).digest)
-    assert directory.punch_dead() == 16
+    assert reclaiming.punch_dead(directory) == 16
     assert not compaction.seal_early(directory, calm())
     directory.close()
 
@@ -153,7 +154,7 @@ def test_an_index_that_breaks_during_the_seal_takes_the_directory_offline(
     break_index(directory)
     with pytest.raises(Unavailable):
         compaction.seal_early(directory, calm())
-    assert directory.status.state is State.INDEX_LOST
+    assert directory.monitor.status.state is State.INDEX_LOST
     directory.close()
 
 
@@ -217,7 +218,7 @@ async def test_the_store_seals_by_itself(open_store: Callable[[], BlobStore], ne
     async with open_store() as blobs:
         depot = blobs.depots[0]
         living = fill(depot.directory, new_blob)
-        await depot.compact()
+        await compactor.compact(depot)
         assert depot.directory.volume_numbers() == [2]
         for seed in living:
             assert await blobs.read(blob(seed, LENGTH)[0], 0, LENGTH) == blob(seed, LENGTH)[1]

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from mys3d.blobs import compaction
+from mys3d.blobs import compaction, reclaiming
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.record import record_bytes
@@ -29,13 +29,13 @@ def test_a_hole_counts_as_free_only_where_it_is_known_to_be(
     directory = open_directory()
     directory.commit([new_blob(seed, MIB) for seed in range(8)])
     assert directory.reclaimable_bytes == 0
-    assert not directory.has_space_to_free()
+    assert not reclaiming.has_space_to_free(directory)
     for seed in range(4):
         directory.forget(new_blob(seed, MIB).digest)
-    assert directory.has_space_to_free() == (holes is not Holes.USELESS)
+    assert reclaiming.has_space_to_free(directory) == (holes is not Holes.USELESS)
     assert directory.reclaimable_bytes == 4 * record_bytes(MIB)
-    assert directory.punch_dead() == (0 if holes is Holes.USELESS else 4)
-    assert not directory.has_space_to_free()
+    assert reclaiming.punch_dead(directory) == (0 if holes is Holes.USELESS else 4)
+    assert not reclaiming.has_space_to_free(directory)
     for _ in range(2):  # and after a restart
         if holes is Holes.FREE:
             assert 0 < directory.reclaimable_bytes < 64 * KIB
@@ -53,12 +53,12 @@ def test_a_hole_that_finds_no_room_is_punched_later(open_directory: Open, new_bl
     directory.forget(new_blob(1, MIB).digest)
     disk.punch_errno = errno.ENOSPC
     with pytest.raises(Unavailable, match="too full to punch"):
-        directory.punch_dead()
+        reclaiming.punch_dead(directory)
     assert (directory.offline, directory.reclaimable_bytes) == (None, record_bytes(MIB))
     disk.punch_errno, disk.free_bytes = None, 0
-    assert directory.punch_dead() == 0  # the index could not be flushed
+    assert reclaiming.punch_dead(directory) == 0  # the index could not be flushed
     disk.free_bytes = 300 * MIB
-    assert directory.punch_dead() == 1
+    assert reclaiming.punch_dead(directory) == 1
     assert directory.reclaimable_bytes < 16 * KIB
     directory.close()
 

@@ -13,6 +13,7 @@ import trio
 from mys3d import limits
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.index import NoRoom
+from mys3d.blobs.serving import compactor
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Unavailable
@@ -106,7 +107,7 @@ async def test_a_full_disk_gets_its_space_back_and_keeps_its_floor(
     dead_bytes, before = (len(seeds) - len(living)) * LENGTH, blobs.usage().directories[0]
     assert not before.is_writable
     assert before.reclaimable_bytes == pytest.approx(dead_bytes, rel=0.01)
-    assert await blobs.depots[0].compact() is None
+    assert await compactor.compact(blobs.depots[0]) is None
     after = blobs.usage().directories[0]
     assert after.is_writable
     assert after.room_bytes + after.reclaimable_bytes == pytest.approx(before.room_bytes + dead_bytes, abs=64 * KIB)
@@ -117,14 +118,18 @@ async def test_a_full_disk_gets_its_space_back_and_keeps_its_floor(
 
 @pytest.mark.parametrize(("other_bytes", "looks_count"), [(0, 2), (SIZE, 24)])
 async def test_a_full_disk_is_looked_at_every_five_seconds_and_one_with_room_once_a_minute(
-    blobs: BlobStore, small: SmallDisk, autojump_clock: object, other_bytes: int, looks_count: int
+    blobs: BlobStore, small: SmallDisk, autojump_clock: object, other_bytes: int, looks_count: int, monkeypatch
 ) -> None:
     looks: list[float] = []
 
     async def note(*_: object, **__: object) -> None:
         looks.append(trio.current_time())
 
-    blobs.depots[0].compact, blobs.depots[0].punch_dead = note, trio.lowlevel.checkpoint
+    async def punch_nothing(_: object) -> None:
+        await trio.lowlevel.checkpoint()
+
+    monkeypatch.setattr(compactor, "compact", note)
+    monkeypatch.setattr(compactor, "punch_dead", punch_nothing)
     small.other_bytes = other_bytes
     with trio.move_on_after(121):
         await blobs.maintain()
@@ -137,7 +142,7 @@ async def test_dead_volumes_go_from_a_disk_without_one_free_byte(
     seeds = await fill(blobs, blob)
     forget(blobs, blob, seeds[:60], 100)
     small.other_bytes, disk.write_errno, disk.allocate_errno = SIZE, errno.ENOSPC, errno.ENOSPC
-    await blobs.depots[0].compact()
+    await compactor.compact(blobs.depots[0])
     assert blobs.depots[0].directory.volume_numbers()[0] == 6
     assert blobs.depots[0].offline is None
     await check(blobs, blob, seeds[60:])
@@ -148,11 +153,11 @@ async def test_a_volume_that_cannot_be_deleted_for_lack_of_room_is_cut_and_delet
 ) -> None:
     forget(blobs, blob, await fill(blobs, blob, 3, 100 * KIB), 100, 100 * KIB)
     disk.unlink_errno = errno.ENOSPC
-    assert "cannot be removed now" in str(await blobs.depots[0].compact())
+    assert "cannot be removed now" in str(await compactor.compact(blobs.depots[0]))
     assert (small.folder / "00000001.volume").stat().st_size == 4096
-    await blobs.depots[0].punch_dead()  # of records that are gone
+    await compactor.punch_dead(blobs.depots[0])  # of records that are gone
     disk.unlink_errno = None
-    assert await blobs.depots[0].compact() is None
+    assert await compactor.compact(blobs.depots[0]) is None
     assert blobs.depots[0].directory.volume_numbers() == [3]
 
 
@@ -212,7 +217,7 @@ async def test_a_reclaim_does_not_wait_for_the_slow_compaction_in_the_background
 
     directory.move = noting
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(blobs._compact_each, blobs.depots, None)
+        nursery.start_soon(blobs._maintenance._compact_each, blobs.depots, None)
         await has_copied.wait()
         with trio.fail_after(60):  # the other one rests for a day
             assert await blobs.reclaim(purges=False) == []
@@ -232,7 +237,11 @@ async def test_a_damaged_copy_is_not_held_although_a_full_disk_cannot_mark_it(
     with monkeypatch.context() as patch:
         patch.setattr(depot.directory.index, "_write", refuse)
         (damaged,) = (await blobs.verify("", 1 << 30)).damaged
-    assert (blobs.holds(name), await blobs.missing([damaged]), depot.held_among([name])) == (False, [damaged], [])
-    assert await depot.rows_of([(name, name)]) == [(damaged, False)]
+    assert (blobs.holds(name), await blobs.missing([damaged]), depot.lookups.held_among([name])) == (
+        False,
+        [damaged],
+        [],
+    )
+    assert await depot.lookups.rows_of([(name, name)]) == [(damaged, False)]
     await blobs.put(name, [data], GcEpoch(1))
     assert (blobs.holds(name), await blobs.read(name, 0, len(data)), blobs.usage().blobs_count) == (True, data, 1)

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from mys3d.blobs import index_ranges
 from mys3d.blobs.index import Index, IndexLost, Place, Position, Use, remove
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
@@ -51,10 +52,10 @@ def test_a_quarantined_blob_is_not_held_and_still_stored(index: Index) -> None:
     index.add([(A, PLACE)], Position(1, 5000))
     assert index.quarantine(A, PLACE)
     assert index.find(A) is None
-    assert index.stored(Partition(0x61 << 2 | 0x61 >> 6)) == [BlobRef(A, PLACE.length)]
+    assert index_ranges.stored(index, Partition(0x61 << 2 | 0x61 >> 6)) == [BlobRef(A, PLACE.length)]
     assert index.blobs_count == 0
     assert index.forget(A) is not None
-    assert index.stored(Partition(0x61 << 2 | 0x61 >> 6)) == []
+    assert index_ranges.stored(index, Partition(0x61 << 2 | 0x61 >> 6)) == []
 
 
 def test_a_blob_is_quarantined_once(index: Index) -> None:
@@ -77,17 +78,6 @@ def test_a_quarantined_blob_that_is_rewritten_is_held_again(index: Index) -> Non
     index.add([(A, OTHER)], Position(2, 9000))
     assert index.find(A) == OTHER
     assert index.blobs_count == 1
-
-
-def test_partitions_do_not_overlap(index: Index) -> None:
-    names = [
-        Digest(bytes([high, low]) + b"\x00" * 30) for high in (0, 1, 254, 255) for low in (0, 63, 64, 128, 192, 255)
-    ]
-    index.add([(name, PLACE) for name in names], Position(1, 5000))
-    listed = [blob.digest for partition in range(1024) for blob in index.stored(Partition(partition))]
-    assert listed == sorted(names)
-    last = (Digest(b"\xff\xc0" + bytes(30)), Digest(b"\xff\xff" + bytes(30)))
-    assert index.stored(Partition(1023)) == [BlobRef(name, PLACE.length) for name in last]
 
 
 def test_rows_survive_a_close(tmp_path: Path) -> None:
@@ -140,7 +130,7 @@ def test_damaged_rows_raise_index_lost_at_each_later_open(tmp_path: Path) -> Non
         with pytest.raises(IndexLost, match="has to be rebuilt"):
             second.find(names[0])
         with pytest.raises(IndexLost):
-            second.stored(Partition(0))
+            index_ranges.stored(second, Partition(0))
         second.close()
     with pytest.raises(IndexLost, match="found unreadable before"):
         Index(path, OURS)
@@ -193,15 +183,6 @@ def test_only_an_unused_volume_can_be_dropped_from_the_index(index: Index, tmp_p
     assert index.volumes == {2}
 
 
-def test_held_blobs_are_found_by_their_place(index: Index) -> None:
-    index.add([(A, PLACE), (B, OTHER)], Position(2, 9000))
-    assert index.within(1, [(0, 4096)]) == []
-    assert index.within(1, [(0, 10), (4096, 4097)]) == [(A, PLACE)]
-    assert index.within(2, []) == []
-    index.quarantine(B, OTHER)
-    assert index.within(2, [(0, 10_000)]) == []
-
-
 def test_a_volume_that_only_counts_as_empty_is_never_dropped(index: Index, tmp_path: Path) -> None:
     index.add([(A, PLACE), (B, OTHER)], Position(2, 9000))
     index._uses[1] = Use(0, 0)
@@ -220,7 +201,7 @@ def test_a_bug_is_not_taken_for_a_broken_index(index: Index, tmp_path: Path, kin
     for call in (
         lambda: index.find(A),
         lambda: index.add([], Position(1, 5000)),
-        lambda: index.stored(Partition(0)),
+        lambda: index_ranges.stored(index, Partition(0)),
         index.flush,
     ):
         with pytest.raises(kind, match="ours"):

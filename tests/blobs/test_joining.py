@@ -103,7 +103,7 @@ async def test_a_fault_fails_the_join_and_quarantines_nothing(store, kernel, mon
         assert depot.forget(record.shard_key(BLOB.digest, 2))
         await store.shards.put([(depot.name, Shard(BLOB.digest, 2, other.data, other.pieces))], 1)
     assert not await is_joined(store)
-    assert [each.damages_count for each in store.depots] == [0] * 4
+    assert [each.reads.damages_count for each in store.depots] == [0] * 4
     assert [each for each in store.depots if each.offline] == [depot] * (fault == "read error")
 
 
@@ -138,9 +138,9 @@ async def test_blobs_are_still_joined_while_all_threads_for_joins_hang(one_threa
 
 async def test_an_abandoned_join_does_not_read_a_directory_that_was_closed_meanwhile(store, kernel, monkeypatch):
     await abandon_a_join(store, kernel)
-    assert store.depots[1].is_busy()
+    assert store.depots[1].threads.is_busy()
     closed, ended = store.depots[2], threading.Event()
-    with_reader = closed.with_reader
+    with_reader = closed.reads.with_reader
 
     def watched(*arguments):
         try:
@@ -148,7 +148,7 @@ async def test_an_abandoned_join_does_not_read_a_directory_that_was_closed_meanw
         finally:
             ended.set()
 
-    monkeypatch.setattr(closed, "with_reader", watched)
+    monkeypatch.setattr(closed.reads, "with_reader", watched)
     assert await closed.close()
     monkeypatch.setattr(closed, "close", trio.lowlevel.checkpoint)  # the store would close it again
     kernel.released.set()

@@ -71,10 +71,10 @@ def test_an_interrupted_rebuild_continues_where_its_rows_end(
 def test_a_sealed_volume_ends_where_its_records_end_after_a_restart_too(open_directory: Open, new_blob: Write) -> None:
     first = open_directory()
     first.commit([new_blob(seed, 3 * limits.MIB) for seed in range(5)])
-    ends = {number: first._volumes[number].end for number in (1, 2)}
+    ends = {number: first.shelf[number].end for number in (1, 2)}
     first.close()
     second = open_directory()
-    assert {number: second._volumes[number].end for number in (1, 2)} == ends
+    assert {number: second.shelf[number].end for number in (1, 2)} == ends
     second.close()
 
 

@@ -15,8 +15,8 @@ async def test_only_the_verified_bytes_of_the_named_blob_are_returned(
     (digest, data), (other, _) = blob(1, 200_000), blob(2, 200_000)
     async with open_store() as blobs:
         await blobs.put(digest, [data], 1)
-        location, volume = blobs.locate(digest), next(blobs.depots[0].directory.folder.glob("*.volume"))
-        assert blobs.locate(other) is None
+        location, volume = blobs.locations.locate(digest), next(blobs.depots[0].directory.folder.glob("*.volume"))
+        assert blobs.locations.locate(other) is None
     reader = OutsideReader()
     assert await reader.read(digest, location, 70_000, 999_999) == data[70_000:]
     assert await reader.read(other, location, 0, 10) is None

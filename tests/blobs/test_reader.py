@@ -42,7 +42,7 @@ def reader(directory: Directory) -> Reader:
 
 
 def flip(directory: Directory, offset: int, bit: int) -> None:
-    fd = directory._volumes[1].fd
+    fd = directory.shelf[1].fd
     byte = os.pread(fd, 1, offset)[0] ^ 1 << bit
     os.pwrite(fd, bytes([byte]), offset)
 
@@ -73,7 +73,7 @@ def test_bytes_that_are_not_in_memory_are_read_in_a_thread(
 ) -> None:
     directory.commit([new_blob(1, limits.MIB)])
     name, data = blob(1, limits.MIB)
-    place, fd = directory.index.find(name), directory._volumes[1].fd
+    place, fd = directory.index.find(name), directory.shelf[1].fd
     assert place is not None
     assert fd is not None
     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
@@ -290,7 +290,7 @@ def test_a_record_that_shares_its_page_is_dropped_from_the_cache_too(
     """Otherwise a bit that flipped in memory is read twice, and costs a copy that is right on the disk."""
     blobs = [new_blob(seed, 500) for seed in range(30)]
     directory.commit(blobs)
-    key, fd = blobs[10].key, directory._volumes[1].fd
+    key, fd = blobs[10].key, directory.shelf[1].fd
     place = directory.index.find(key)
     assert place is not None
     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)

@@ -8,11 +8,9 @@ import trio
 import trio.testing
 
 from mys3d import limits
-from mys3d.blobs.direct import Appender
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.index import IndexStuck
 from mys3d.blobs.store import BlobStore
-from mys3d.disks.states import Event, State
+from mys3d.disks.states import State
 from mys3d.errors import Unavailable
 from mys3d.messages import verbatim
 from mys3d.model.digest import Digest
@@ -100,7 +98,7 @@ async def test_an_index_that_breaks_in_a_write_takes_the_directory_offline(
         directory.index._get = get  # what is cached can still be read
         with pytest.raises(Unavailable):
             await blobs.put(blob(2)[0], [blob(2)[1]], EPOCH)
-        assert directory.status.state is State.INDEX_LOST
+        assert directory.monitor.status.state is State.INDEX_LOST
         assert not blobs.usage().is_writable
 
 
@@ -135,41 +133,6 @@ async def test_a_directory_whose_index_cannot_be_rebuilt_stays_out_of_service(
         assert await blobs.read(name, 0, 10) is None
         with pytest.raises(Unavailable):
             await blobs.put(name, [data], EPOCH)
-
-
-async def test_a_close_waits_for_calls_under_way_and_later_reads_find_nothing(
-    open_store: Open, blob: Build, disk, nursery: trio.Nursery
-) -> None:
-    name, data = blob(1)
-    async with open_store() as blobs:
-        await blobs.put(name, [data], EPOCH)
-        depot = blobs.depots[0]
-        depot.directory.report_fault(verbatim("for the test"))
-        with depot._in_use():
-            nursery.start_soon(depot.close)
-            await trio.testing.wait_all_tasks_blocked()
-            assert await depot.read(name, 0, 10) is None
-            assert depot.directory.index.find(name) is not None  # not closed yet
-        blobs._depots.each = []
-        await trio.testing.wait_all_tasks_blocked()
-        with pytest.raises(Unavailable, match="is closed"):
-            await depot._in_thread(int)
-
-
-def test_a_failed_disk_is_not_put_back_in_service_by_a_new_index(
-    open_directory: Callable[[], Directory], new_blob, monkeypatch
-) -> None:  # type: ignore[no-untyped-def]
-    directory = open_directory()
-
-    def fail_after_a_lookup_has_lost_the_index(*_: object) -> None:
-        directory.status.report(Event.INDEX_LOST, verbatim("for the test"))
-        raise OSError(5, "Input/output error")
-
-    monkeypatch.setattr(Appender, "append", fail_after_a_lookup_has_lost_the_index)
-    with pytest.raises(Unavailable):
-        directory.commit([new_blob(1)])
-    assert directory.status.state is State.FAILED
-    directory.close()
 
 
 async def test_usage_shows_that_a_directory_was_reopened(open_store: Open, blob: Build, break_index: Break) -> None:

@@ -202,7 +202,7 @@ async def test_a_rebuilt_index_prefers_the_shard_that_replaced_a_wrong_one(machi
     async with machine.started("a") as blobs:
         (depot,) = blobs.depots
         await blobs.shards.put([(depot.name, Shard(ONE.digest, 0, TWO.data, TWO.pieces))], 1)
-        place = depot.find(wrong.key)
+        place = depot.lookups.find(wrong.key)
         await blobs.shards.quarantine(*await blobs.shards.fingerprints(ONE.digest))
         await blobs.shards.put([(depot.name, ONE)], 1)
         depot.directory.move([(wrong, place)])  # a compaction that had read it before

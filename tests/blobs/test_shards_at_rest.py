@@ -13,7 +13,7 @@ import trio
 import trio.testing
 
 from mys3d import limits
-from mys3d.blobs import examine, identity, record
+from mys3d.blobs import examine, identity, index_ranges, reclaiming, record
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.outside import OutsideReader
 from mys3d.errors import Damaged, Unavailable
@@ -46,7 +46,7 @@ def test_the_format_is_durable_before_the_first_shard_is_written(open_directory,
     assert format_of(directory.folder) == 3
     directory.commit([new(ONE)])
     directory.commit([new(TWO)])
-    assert synced == [(4, writes_count)] and directory.is_present()
+    assert synced == [(4, writes_count)] and directory.monitor.is_present()
     with pytest.raises(identity.InUse):
         open_directory()
     directory.close()
@@ -86,14 +86,17 @@ def test_a_rebuilt_index_has_no_torn_or_punched_shard(open_directory, crash):
     first, torn = open_directory(), shard_of(2, 0)
     first.commit([new(ONE), new(TWO), new(zeros)])
     first.forget(new(TWO).key)
-    assert first.punch_dead() == 1
+    assert reclaiming.punch_dead(first) == 1
     first.commit([new(torn)])
     place = first.index.find(new(torn).key)
-    os.pwrite(first._volumes[1].fd, bytes(512), place.offset + 70_000)
+    os.pwrite(first.shelf[1].fd, bytes(512), place.offset + 70_000)
     crash(first)
     shutil.rmtree(first.folder / "index")
     second = open_directory()
-    assert [key for key, _ in second.index.shards_of([ONE.digest, torn.digest])] == [new(ONE).key, new(zeros).key]
+    assert [key for key, _ in index_ranges.shards_of(second.index, [ONE.digest, torn.digest])] == [
+        new(ONE).key,
+        new(zeros).key,
+    ]
     assert (second.index.blobs_count, second.index.shards.held_count) == (0, 2)
     second.close()
 
@@ -107,7 +110,7 @@ async def test_a_large_put_is_written_directly_and_with_the_given_digests(open_s
         assert sum(direct) > 3 * 500 * KIB
         with pytest.raises(Damaged):
             await blobs.shards.read(shards[2].digest, 2, 0, 1)
-        location, key = blobs.locate_shard(shards[1].digest, 1), record.shard_key(shards[1].digest, 1)
+        location, key = blobs.locations.locate_shard(shards[1].digest, 1), record.shard_key(shards[1].digest, 1)
         outside = OutsideReader()
         assert await outside.read(key, location, 70_000, 200_000) == shards[1].data[70_000:200_000]
         assert await outside.read(shards[1].digest, location, 0, 1) is None
@@ -213,8 +216,8 @@ async def test_a_hung_read_ends(machine, monkeypatch):
     async with machine.started("a") as blobs:
         depot, answers = blobs.depots[0], threading.Event()
         await blobs.shards.put([(depot.name, ONE)], 1)
-        depot._verified_shards.discard(new(ONE).key)
-        depot._reader.nowait, depot._reader.read_with_header = False, lambda *_: [answers.wait()] * 2
+        depot.reads._verified_shards.discard(new(ONE).key)
+        depot.reads.reader.nowait, depot.reads.reader.read_with_header = False, lambda *_: [answers.wait()] * 2
         try:
             assert await blobs.shards.have([at(ONE, depot.name)], 1) == (False,)
             with pytest.raises(Unavailable, match="does not answer"):

@@ -106,7 +106,7 @@ def test_a_directory_with_more_volumes_than_files_is_read_written_and_opened_aga
     assert len(directory.volume_numbers()) == 5
     directory.close()
     again = opened()
-    assert len(open_numbers(again._volumes)) == 2
+    assert len(open_numbers(again.shelf)) == 2
     assert again.index.blobs_count == 14
     again.commit([new_blob(99)])
     again.close()

@@ -1,7 +1,6 @@
 """The store as a whole: damage, touches, faults of the disk, and a process killed in the middle of its writes."""
 
 import errno
-import os
 from collections.abc import Callable
 from pathlib import Path
 
@@ -11,7 +10,6 @@ import trio
 from mys3d import limits
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Damaged, Unavailable
-from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import GcEpoch
 
@@ -28,30 +26,6 @@ async def put_damaged(blobs: BlobStore, rot: Rot, name: Digest, data: bytes) -> 
     rot(blobs, name)
     with pytest.raises(Damaged):
         await blobs.read(name, 0, 10)
-
-
-async def test_a_damaged_blob_is_not_held_any_more(open_store: Open, blob: Build, rot: Rot) -> None:
-    name, data = blob(1)
-    async with open_store() as blobs:
-        await put_damaged(blobs, rot, name, data)
-        assert not blobs.holds(name)
-        assert await blobs.read(name, 0, 10) is None
-        assert not await blobs.have(name, EPOCH)
-        assert blobs.usage().blobs_count == 0
-
-
-async def test_a_copy_that_has_rotted_since_it_was_read_is_found_by_an_examination(
-    open_store: Open, blob: Build, rot: Rot
-) -> None:
-    name, data = blob(1)
-    async with open_store() as blobs:
-        await blobs.put(name, [data], EPOCH)
-        folder = str(blobs.depots[0].directory.folder)
-        assert await blobs.examine(name) == Copy(CopyState.GOOD, folder)
-        rot(blobs, name)
-        assert await blobs.examine(name) == Copy(CopyState.DAMAGED, folder)
-        assert not blobs.holds(name)
-        assert await blobs.examine(name) == Copy(CopyState.MISSING)
 
 
 async def test_a_put_rewrites_a_damaged_blob(open_store: Open, blob: Build, rot: Rot) -> None:
@@ -76,14 +50,6 @@ async def test_a_blob_rewritten_after_damage_wins_when_the_index_is_rebuilt(
         assert await blobs.read(name, 0, len(data)) == data
 
 
-async def test_a_quarantine_survives_a_restart(open_store: Open, blob: Build, rot: Rot) -> None:
-    name, data = blob(1)
-    async with open_store() as blobs:
-        await put_damaged(blobs, rot, name, data)
-    async with open_store() as blobs:
-        assert not blobs.holds(name)
-
-
 async def test_a_put_of_a_copy_verified_within_24_hours_is_not_written_again(
     open_store: Open, blob: Build, disk
 ) -> None:
@@ -105,18 +71,6 @@ async def test_a_put_rewrites_a_copy_that_was_damaged_after_its_verification(
     async with open_store() as blobs:  # nothing counts as verified after a restart
         await blobs.put(name, [data], EPOCH)
         assert await blobs.read(name, 0, len(data)) == data
-
-
-async def test_have_finds_damage_once_the_verification_is_old(tmp_path: Path, blob: Build, rot: Rot) -> None:
-    hours = [0.0]
-    name, data = blob(1)
-    async with BlobStore([Folder(tmp_path / "blobs")], CLUSTER, monotonic=lambda: hours[0] * 3600) as blobs:
-        await blobs.put(name, [data], EPOCH)
-        rot(blobs, name)
-        assert await blobs.have(name, EPOCH)
-        hours[0] = 24.0
-        assert not await blobs.have(name, EPOCH)
-        assert not blobs.holds(name)
 
 
 async def test_the_newest_touch_of_a_blob_is_remembered(open_store: Open, blob: Build) -> None:
@@ -181,17 +135,6 @@ async def test_puts_fail_on_a_full_disk_until_there_is_space(open_store: Open, b
         disk.free_bytes = 100 * limits.MIB
         await blobs.put(name, [data], EPOCH)
         assert blobs.usage().is_writable
-
-
-async def test_bytes_that_are_not_cached_are_read_in_a_thread(open_store: Open, blob: Build) -> None:
-    name, data = blob(1, 500_000)
-    async with open_store() as blobs:
-        await blobs.put(name, [data], EPOCH)
-        fd = blobs.depots[0].directory._volumes[1].fd
-        os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-        assert await blobs.read(name, 70_000, 70_001) == data[70_000:70_001]
-        blobs.depots[0]._reader.nowait = False
-        assert await blobs.read(name, 0, len(data)) == data
 
 
 async def test_it_is_open_while_it_runs(open_store: Open, blob: Build, nursery: trio.Nursery) -> None:

@@ -14,7 +14,8 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.depot import Depot
+from mys3d.blobs.serving import compactor
+from mys3d.blobs.serving.depot import Depot
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Damaged, Unavailable
@@ -55,7 +56,7 @@ class Storm:
         return {depot.directory.folder.name: depot for depot in self.store.depots if depot.offline is None}
 
     def holders(self, digest: Digest) -> set[str]:
-        return {name for name, depot in self.serving().items() if depot.find(digest) is not None}
+        return {name for name, depot in self.serving().items() if depot.lookups.find(digest) is not None}
 
     async def put(self) -> None:
         data = self.dice.randbytes(self.dice.choice(LENGTHS))
@@ -77,7 +78,7 @@ class Storm:
 
     async def is_right(self, name: str, digest: Digest) -> bool:
         try:
-            return await self.serving()[name].read(digest, 0, 2**22) == self.bytes[digest]
+            return await self.serving()[name].reads.read(digest, 0, 2**22) == self.bytes[digest]
         except Damaged:
             return False
 
@@ -104,7 +105,7 @@ class Storm:
             byte = file.read(1)[0]
             file.seek(place.offset + start)
             file.write(bytes([byte ^ 1 << self.dice.randrange(8)]))
-        serving[name]._verified.discard(digest)  # as after a day
+        serving[name].reads._verified.discard(digest)  # as after a day
         self.sound[digest].discard(name)
 
     async def fail(self) -> None:
@@ -119,8 +120,8 @@ class Storm:
     async def compact(self) -> None:
         for depot in self.serving().values():
             before = depot.directory.volume_numbers()
-            await depot.punch_dead()
-            await depot.compact()
+            await compactor.punch_dead(depot)
+            await compactor.compact(depot)
             if before != depot.directory.volume_numbers():
                 self.happened["removed"] = self.happened.get("removed", 0) + 1
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from mys3d import limits
-from mys3d.blobs import record
+from mys3d.blobs import reclaiming, record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.store import BlobStore
@@ -184,14 +184,14 @@ def test_a_disk_that_fails_while_it_is_verified_ends_the_step(
 def test_the_blobs_of_a_volume_whose_file_has_vanished_are_found_damaged(directory: Directory, new_blob: Write) -> None:
     blobs = [new_blob(seed, 3 * limits.MIB) for seed in range(3)]  # two in each volume
     directory.commit(blobs)
-    directory._volumes._close_surplus(0)  # as on a disk with more volumes than open files
+    directory.shelf._close_surplus(0)  # as on a disk with more volumes than open files
     (directory.folder / "00000001.volume").unlink()
     assert found_bad(all_steps(directory, limits.MIB)) == {each.key for each in blobs[:2]}
 
 
 def test_the_blobs_of_an_unmounted_disk_are_not_found_damaged(directory: Directory, new_blob: Write) -> None:
     directory.commit([new_blob(seed, 3 * limits.MIB) for seed in range(3)])
-    directory._volumes._close_surplus(0)
+    directory.shelf._close_surplus(0)
     away = directory.folder.rename(directory.folder.with_name("away"))
     try:
         with pytest.raises(Unavailable):
@@ -217,7 +217,7 @@ def test_the_blobs_beyond_the_end_of_a_shortened_volume_are_found_damaged_and_ca
         each.key for each in blobs[3:]
     )
     second.commit(blobs[3:])
-    assert (second.punch_dead(), found_bad(all_steps(second, bytes_max))) == (3, set())
+    assert (reclaiming.punch_dead(second), found_bad(all_steps(second, bytes_max))) == (3, set())
     second.close()
 
 
@@ -226,5 +226,5 @@ def test_a_round_over_whole_volumes_never_scans_the_index(
 ) -> None:
     directory.commit([new_blob(seed, limits.MIB) for seed in range(9)])
     directory.forget(new_blob(2, limits.MIB).key)
-    monkeypatch.setattr(directory.index, "_scan", None)
+    monkeypatch.setattr(directory.index, "scan", None)
     assert sum(step.blobs_count for step in all_steps(directory, 1)) == 8

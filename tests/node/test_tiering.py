@@ -59,7 +59,7 @@ async def test_a_new_node_serves_small_objects_without_its_hard_disks(make_box) 
         for depot in node.blobs.depots[:2]:
             index = depot.directory.index
             index._get = lambda key, get=index._get: asked.append(key) or get(key)
-            index._scan = lambda *keys, scan=index._scan: asked.append(keys) or scan(*keys)
+            index.scan = lambda *keys, scan=index.scan: asked.append(keys) or scan(*keys)
         for key, body in (("tiny", b"1"), ("small", SMALL), ("again", SMALL)):
             await box.put(key, body)
             assert await box.get(key) == body

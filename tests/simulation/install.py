@@ -29,9 +29,9 @@ import mys3d
 from mys3d import limits
 from mys3d.auth import cluster_keys
 from mys3d.blobs import space, volume
-from mys3d.blobs.committer import Committer
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.index import Index, shared_cache
+from mys3d.blobs.serving.committer import Committer
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
 from mys3d.consensus.disk import FileDisk, Loaded, Work

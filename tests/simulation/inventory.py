@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from mys3d import limits
-from mys3d.blobs import record, volume
-from mys3d.blobs.depot import Depot
+from mys3d.blobs import index_ranges, record, volume
 from mys3d.blobs.index import QUARANTINED, Place
 from mys3d.blobs.record import Key
+from mys3d.blobs.serving.depot import Depot
 from mys3d.erasure import shards
 from mys3d.errors import Damaged
 from mys3d.model.body import BlobRef
@@ -80,8 +80,8 @@ def records_on(machines: Iterable[Machine]) -> list[Found]:
 def _records_in(machine: Machine, name: str, depot: Depot) -> Iterator[Found]:
     index, drive, files = depot.directory.index, machine.disk.drives[name], {}
     for partition in map(Partition, range(limits.partitions_count)):
-        copies = [(blob.digest, index.record_of(blob.digest)) for blob in index.stored(partition)]
-        for key, place in (*copies, *index.stored_shards(partition, LOWEST, HIGHEST)):
+        copies = [(blob.digest, index.record_of(blob.digest)) for blob in index_ranges.stored(index, partition)]
+        for key, place in (*copies, *index_ranges.stored_shards(index, partition, LOWEST, HIGHEST)):
             if place.volume not in files:
                 files[place.volume] = look(drive, volume.path_of(depot.directory.folder, place.volume))
             yield Found((machine, name), depot.name, key, place, files[place.volume])

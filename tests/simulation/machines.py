@@ -215,7 +215,7 @@ class Machine(SimulatedNode):
     def holders(self, digest: Digest) -> list[str]:
         """The working disks whose index names a blob, and that have synced it. The node is up."""
         depots = [(depot.directory.folder.parts[3], depot) for depot in self.depots()]
-        indexed = [name for name, depot in depots if name not in self.harmed and depot.find(digest)]
+        indexed = [name for name, depot in depots if name not in self.harmed and depot.lookups.find(digest)]
         return [name for name, drive in self.disk.drives.items() if name in indexed and has_record(drive, digest)]
 
     def check_stored(self, digest: Digest, owed: int) -> None:

@@ -8,7 +8,6 @@ keeps its promises. A mutant that survives fifty seeds says that the hunter look
 from collections.abc import Callable, Sequence, Set
 from contextlib import ExitStack, suppress
 from dataclasses import replace
-from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -380,11 +379,7 @@ def one_mirror_synced(stack: ExitStack) -> None:
 @mutant("two directories on one disk count as two disks", "two-disks")
 def two_copies_on_one_disk(stack: ExitStack) -> None:
     real = LocalDisks.disk_of
-
-    def disk_of(self: LocalDisks, path: Path) -> str:
-        return real(self, path) + "-twin" * ("twin" in path.parts)
-
-    stack.enter_context(patch.object(LocalDisks, "disk_of", disk_of))
+    stack.enter_context(patch.object(LocalDisks, "disk_of", lambda s, at: real(s, at) + "-twin" * ("twin" in at.parts)))
 
 
 @mutant("a node starts from any mirror that its list names", "four-disks")

@@ -13,7 +13,7 @@ import trio
 
 from mys3d.api.services import Services
 from mys3d.blobs import record, volume
-from mys3d.blobs.depot import Depot
+from mys3d.blobs.serving.depot import Depot
 from mys3d.config.load import load_config
 from mys3d.config.record import BlobsFolder, NodeConfig
 from mys3d.config.sources import Sources

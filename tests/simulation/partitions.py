@@ -4,7 +4,7 @@ Law: a partition is still a stretch of digests, in their order; there are 32, so
 layout of all of them, take the time of a simulated cluster with some dozen blobs and not of a real one.
 """
 
-from mys3d.blobs import index, rendezvous
+from mys3d.blobs import index_ranges, rendezvous
 from mys3d.duties.gc import collector
 from mys3d.model import digest
 from mys3d.model.digest import Digest
@@ -17,7 +17,7 @@ WIDTH = 1024 // COUNT  # of one, in partitions of the product
 
 _partition_of = digest.partition_of
 _references = keys.references
-_partition_keys = index._partition_keys
+_partition_keys = index_ranges._partition_keys
 _edges_of = rendezvous.edges_of
 
 

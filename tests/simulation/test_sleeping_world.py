@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from mys3d.blobs.depot import Depot
+from mys3d.blobs.serving.lookups import Lookups
 from mys3d.disks.spindles import Spindle
 from mys3d.duties.gc import collector
 from mys3d.duties.repair.disk_copies import DiskCopying
@@ -32,7 +32,7 @@ async def _always(*_: object) -> bool:
 BUGS: dict[str, tuple[Any, str, object, str]] = {
     "scrub-ignores-window": (Scrub, "_window", lambda _: None, "idle hard disks were used"),
     "no-patience": (Spindle, "is_resting", lambda *_: False, ""),
-    "lookups-on-the-loop": (Depot, "lookups_may_wait", lambda *_: False, "a row of an index"),
+    "lookups-on-the-loop": (Lookups, "may_wait", lambda *_: False, "a row of an index"),
     "repair-waits": (DiskCopying, "_complete", _complete_in_window, ""),
     "no-epochs": (collector, "must_wait", _always, "garbage is left"),
 }

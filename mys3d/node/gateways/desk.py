@@ -107,7 +107,7 @@ class Desk(NodeSide, Lookups):
         store = self._parts.store
         if store.lookups_may_wait([blob.digest]):
             return None
-        location = store.locate(blob.digest)
+        location = store.locations.locate(blob.digest)
         if location is not None or blob.length < limits.coded_bytes_min:
             return location
         with suppress(RowDamaged):  # the request finds it too, and reports it
@@ -164,7 +164,7 @@ class Desk(NodeSide, Lookups):
     async def locate(self, digest: Digest) -> Location | Coded | None:
         store = self._parts.store
         if await store.look_up(digest):
-            return store.locate(digest)
+            return store.locations.locate(digest)
         if not is_coded_by_row(self._ports, digest):
             return None
         await store.load_rows(data_shard_keys(digest))
@@ -173,7 +173,9 @@ class Desk(NodeSide, Lookups):
     def _locate_shards(self, digest: Digest) -> Coded | None:
         """Without a row or a shard the blob may be small, and a gateway would never ask for its copy again."""
         store = self._parts.store
-        locations = ((number, store.locate_shard(digest, number)) for number in range(limits.data_shards_count))
+        locations = (
+            (number, store.locations.locate_shard(digest, number)) for number in range(limits.data_shards_count)
+        )
         found = {number: location for number, location in locations if location is not None}
         return Coded(found) if found or queries.references_count(self._ports.registry.view(), digest) else None
 
@@ -243,4 +245,4 @@ class Desk(NodeSide, Lookups):
         meters.add_counts(report.counts)
         self._parts.services.key_uses.add(report.key_uses)
         self._parts.audit.leave_out(NOBODY, report.unaudited_count)
-        self._parts.store.begin_waking(report.slow_folders)
+        self._parts.store.locations.begin_waking(report.slow_folders)

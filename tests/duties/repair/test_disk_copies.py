@@ -462,7 +462,7 @@ async def test_copies_that_would_take_the_room_for_shards_are_not_made(make_grid
         await coding.set_plan(grid, coding.rotating(coding.add_disks(grid, 3), 24), 2)
         async with running(grid, machine) as ports:
             await until(lambda: counts(machine) == {3} and ports.copies.blobs_lacking == len(large))
-            assert all(sum(bool(each.find(blob.digest)) for each in blobs.depots) == 1 for blob, _ in large)
+            assert all(sum(bool(each.lookups.find(blob.digest)) for each in blobs.depots) == 1 for blob, _ in large)
             assert ports.coding.awaits_conversion
             room[0] *= 10
             await until(lambda: ports.copies == DiskCopies(3, 3))
@@ -542,7 +542,7 @@ async def test_a_sweep_takes_the_blobs_with_the_fewest_copies_first_and_gets_pas
             for name in "bc"[: 1 + number % 2]:
                 swept.depot(name).forget(name_of(number))
         depot, copied, real = swept.depot("a"), [], blobs.disks.copy
-        os.pwrite(depot.directory._volumes[1].fd, b"?", depot.find(name_of(4)).offset)
+        os.pwrite(depot.directory.shelf[1].fd, b"?", depot.lookups.find(name_of(4)).offset)
         monkeypatch.setattr(blobs.disks, "copy", lambda some: copied.extend(some) or real(some))
         async with running(grid, swept) as ports:
             await until(lambda: ports.copies == DiskCopies(3, 3))

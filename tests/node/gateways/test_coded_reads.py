@@ -105,7 +105,7 @@ async def test_a_wrong_shard_with_matching_pieces_is_left_out_of_a_whole_blob(ga
 
 @pytest.mark.parametrize("fault", ["removed", "emptied", "not located"])
 async def test_a_blob_whose_volume_cannot_be_read_from_outside_is_read_by_the_node(gateway, fault, tmp_path):
-    locations = {number: gateway.store.locate_shard(BLOB.digest, number) for number in range(8)}
+    locations = {number: gateway.store.locations.locate_shard(BLOB.digest, number) for number in range(8)}
     _, place = locations.pop(5)
     if fault != "not located":
         locations[5] = bytes(tmp_path), place

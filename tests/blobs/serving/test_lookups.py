@@ -8,10 +8,8 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depot import Depot
 from mys3d.blobs.index import shared_cache
-from mys3d.blobs.outside import OutsideReader
-from mys3d.blobs.reader import Reader
+from mys3d.blobs.serving.depot import Depot
 from mys3d.disks.spindles import Spindles
 from mys3d.model.body import BlobRange, BlobRef
 from mys3d.model.digest import partition_of
@@ -105,8 +103,8 @@ async def test_a_read_that_has_tried_all_disks_briefly_waits_for_one(sleeper: Sl
 async def test_a_row_needs_no_thread_once_it_is_in_memory_or_its_disk_has_synced(sleeper: Sleeper) -> None:
     first, second = sleeper.machine.blobs.depots
     sleeper.awake.set()
-    assert first.lookups_may_wait([name_of(1)]) and second.lookups_may_wait([name_of(1)])
-    await first.look_up_in_thread([name_of(1)], 60)
+    assert first.lookups.may_wait([name_of(1)]) and second.lookups.may_wait([name_of(1)])
+    await first.lookups.look_up_in_thread([name_of(1)], 60)
     sleeper.spindles.of(second.directory.folder).sync(lambda: None)
     assert not sleeper.machine.blobs.lookups_may_wait([name_of(1)])
 
@@ -115,17 +113,17 @@ async def test_many_lookups_in_a_thread_sync_the_disk_so_that_the_next_need_none
     depot = sleeper.machine.depot("a")
     for _ in range(limits.lookups_per_waking):
         assert not sleeper.touched
-        await depot.look_up_in_thread([], 60)
-    await until(lambda: not depot.lookups_may_wait([name_of(1)]))
+        await depot.lookups.look_up_in_thread([], 60)
+    await until(lambda: not depot.lookups.may_wait([name_of(1)]))
     assert sleeper.touched == [depot.directory.folder]
 
 
 async def test_rare_lookups_in_a_thread_never_wake_the_disk(sleeper: Sleeper, monkeypatch) -> None:
     depot = sleeper.machine.depot("a")
-    monkeypatch.setattr(depot._spindle, "begin_waking", lambda: pytest.fail("it was woken"))
+    monkeypatch.setattr(depot.threads.spindle, "begin_waking", lambda: pytest.fail("it was woken"))
     for _ in range(limits.lookups_per_waking):
         sleeper.machine.now += limits.lookup_pause_seconds
-        await depot.look_up_in_thread([], 60)
+        await depot.lookups.look_up_in_thread([], 60)
     assert not sleeper.touched
 
 
@@ -138,7 +136,7 @@ async def test_a_disk_that_never_wakes_is_left_out_once_it_is_offline(sleeper: S
         await until(lambda: sleeper.waiting)
         machine.now += limits.spin_up_seconds_max
         take_offline(machine.blobs.disks, machine.path("a"), "for the test")
-        machine.depot("a").abandon_stalled_calls()
+        machine.depot("a").threads.abandon_stalled_calls()
     assert await machine.read(1) == data_of(1)
     assert await machine.blobs.shards.read(SHARD.digest, 0, 0, 10) is None
 
@@ -151,31 +149,15 @@ async def test_a_disk_is_woken_before_a_scan_only_after_a_long_pause(sleeper: Sl
         assert len(sleeper.touched) == count
 
 
-async def test_a_slow_read_of_another_process_wakes_its_disk(sleeper: Sleeper, monkeypatch) -> None:
-    machine, reader, may_read = sleeper.machine, OutsideReader(), threading.Event()
-    sleeper.awake.set()
-    machine.hanging["read"] = may_read
-    location = machine.blobs.locate(name_of(1))
-    monkeypatch.setattr(limits, "spin_up_others_seconds", 0.01)
-    monkeypatch.setattr(Reader, "read_waiting", lambda *_: may_read.wait(60))
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(reader.read, name_of(1), location, 0, 1)
-        await until(reader.slow_folders)
-        machine.blobs.begin_waking(reader.slow_folders())
-        await until(lambda: sleeper.touched)
-        may_read.set()
-    assert ([bytes(each) for each in sleeper.touched], reader.slow_folders()) == ([location[0]], ())
-
-
 async def test_a_row_in_the_page_cache_does_not_wait_behind_reads_that_hang(sleeper: Sleeper) -> None:
     machine, responds = sleeper.machine, threading.Event()
     sleeper.awake.set()
     machine.hanging["read"] = responds
     async with trio.open_nursery() as nursery:
         for _ in range(limits.blob_reads_waiting_max):
-            nursery.start_soon(machine.depot("a").read_in_thread, responds.wait)
-        await until(lambda: not machine.depot("a")._threads.available_tokens)
-        assert machine.depot("a").lookups_may_wait([name_of(1)])
+            nursery.start_soon(machine.depot("a").reads.read_in_thread, responds.wait)
+        await until(lambda: not machine.depot("a").threads._limiter.available_tokens)
+        assert machine.depot("a").lookups.may_wait([name_of(1)])
         nursery.start_soon(machine.blobs.load_rows, [name_of(1)])
         await until(lambda: not machine.blobs.lookups_may_wait([name_of(1)]))
         responds.set()

@@ -5,6 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from mys3d.blobs.directory import Directory
+from mys3d.blobs.serving import compactor
 from mys3d.blobs.store import BlobStore
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import Digest, partition_of
@@ -52,7 +53,7 @@ async def test_damage_does_not_take_the_only_directory_offline(
             rot(blobs, blob(seed)[0])
             with pytest.raises(Damaged):
                 await blobs.read(blob(seed)[0], 0, 10)
-        assert blobs.depots[0].damages_too_often()
+        assert blobs.depots[0].reads.damages_too_often()
         assert blobs.depots[0].offline is None
         assert blobs.holds(blob(5)[0])
 
@@ -73,7 +74,7 @@ async def test_an_index_without_space_refuses_writes_and_stays_intact(
         with pytest.raises(Unavailable, match="has no space left"):
             await blobs.put(blob(2)[0], [blob(2)[1]], EPOCH)
         assert not blobs.forget(name, EPOCH)
-        await blobs.depots[0].punch_dead()
+        await compactor.punch_dead(blobs.depots[0])
         assert await blobs.read(name, 0, len(data)) == data
         rot(blobs, name)
         with pytest.raises(Damaged):

@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d import limits
-from mys3d.blobs.freshness import Touches, Verified
+from mys3d.blobs.serving.freshness import Touches, Verified
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 
