@@ -10,8 +10,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.space import measure
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.model.digest import digest_of
 
@@ -21,7 +21,7 @@ BATCH = 256
 
 def fill(folder: Path, count: int, length: int) -> None:
     """Write `count` different blobs."""
-    directory = Directory(folder, CLUSTER, DiskCalls(), measure)
+    directory = VolumeStorage(folder, CLUSTER, DiskCalls(), measure)
     for first in range(0, count, BATCH):
         pieces = [b"%0*d" % (length, number) for number in range(first, min(first + BATCH, count))]
         directory.commit([NewBlob(digest_of(data), (data,), len(data), 1) for data in pieces])
@@ -32,7 +32,7 @@ def rebuild(folder: Path, count: int) -> tuple[float, float]:
     """Lose the index and open again. Returns seconds, and seconds of CPU."""
     shutil.rmtree(folder / "index")
     started, cpu = time.perf_counter(), time.process_time()
-    directory = Directory(folder, CLUSTER, DiskCalls(), measure)
+    directory = VolumeStorage(folder, CLUSTER, DiskCalls(), measure)
     seconds, cpu = time.perf_counter() - started, time.process_time() - cpu
     found = directory.index.blobs_count
     directory.close()

@@ -16,8 +16,8 @@ from typing import Final
 from unittest import mock
 
 from mys3d import limits
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.space import measure
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
@@ -66,7 +66,7 @@ def body_of(key: str, length: int) -> bytes:
 class StoppedNode:
     """Rows, blobs and journal of a data directory that no node runs in."""
 
-    def __init__(self, data: Path, store: GenerationStore, blobs: Directory, bucket: str) -> None:
+    def __init__(self, data: Path, store: GenerationStore, blobs: VolumeStorage, bucket: str) -> None:
         self._store: Final = store
         self._blobs: Final = blobs
         self.data: Final = data
@@ -139,7 +139,7 @@ def stopped(data: Path, bucket: str) -> Iterator[StoppedNode]:
     with mock.patch.multiple(limits, **_FILL_MEMORY):
         store = GenerationStore(data / "registry")
     try:
-        blobs = Directory(data / "blobs", identity.cluster_id, DiskCalls(), measure)
+        blobs = VolumeStorage(data / "blobs", identity.cluster_id, DiskCalls(), measure)
         try:
             node = StoppedNode(data, store, blobs, bucket)
             yield node

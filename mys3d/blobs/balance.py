@@ -13,11 +13,11 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depots import Depots
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.record import digest_in, is_shard, record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count, edges_of
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.writer import Job, Writer
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
@@ -34,30 +34,32 @@ class _Room(msgspec.Struct, frozen=True):
     """Where copies may go at one moment. May be used by any thread."""
 
     lineup: Lineup
-    roomy: Sequence[Depot]  # that take a copy which has no other place
-    ample: Sequence[Depot]  # that also take one for balance
+    roomy: Sequence[BlobDirectory]  # that take a copy which has no other place
+    ample: Sequence[BlobDirectory]  # that also take one for balance
     lacks_disks: bool
 
-    def keepers(self, blob: BlobRef, holders: Sequence[Depot], count: int) -> list[Depot]:
+    def keepers(self, blob: BlobRef, holders: Sequence[BlobDirectory], count: int) -> list[BlobDirectory]:
         """Up to `count` directories that should hold a blob. No copy moves within its disk."""
-        staying = [depot for depot in self.lineup.order(blob.digest, blob.length) if not depot.is_leaving]
-        held = {depot.disk: depot for depot in reversed(staying) if depot in holders}
-        order = [held.get(depot.disk, depot) for depot in staying]
-        return choose(order, count, lambda depot: depot in holders or depot in self.ample, self.roomy.__contains__)
+        staying = [directory for directory in self.lineup.order(blob.digest, blob.length) if not directory.is_leaving]
+        held = {directory.disk: directory for directory in reversed(staying) if directory in holders}
+        order = [held.get(directory.disk, directory) for directory in staying]
+        return choose(
+            order, count, lambda directory: directory in holders or directory in self.ample, self.roomy.__contains__
+        )
 
 
 class Balance:
     """As `compare`, `copy` and `tidy` of ports.Disks. One call at a time."""
 
-    def __init__(self, depots: Depots, writer: Writer) -> None:
-        self._depots: Final = depots
+    def __init__(self, directories: BlobDirectories, writer: Writer) -> None:
+        self._directories: Final = directories
         self._writer: Final = writer
 
     async def compare(self, partitions: Sequence[Partition], is_referenced: IsReferenced) -> list[Misplaced]:
         await self._wait_for_abandoned_writes(frozenset(partitions))
         room, edges = self._room(), [edges_of(partition) for partition in partitions]
         with self._writer.observing() as changed:
-            rows = {depot: await depot.lookups.rows_of(edges) for depot in room.lineup.serving}
+            rows = {directory: await directory.lookups.rows_of(edges) for directory in room.lineup.serving}
         found = await trio.to_thread.run_sync(_misplaced, room, rows)
 
         def is_left_to_put(digest: Digest) -> bool:
@@ -66,40 +68,42 @@ class Balance:
         return [each for each in found if not (each.lacking_count and is_left_to_put(each.blob.digest))]
 
     async def compare_blobs(self, blobs: Sequence[BlobRef]) -> list[Misplaced]:
-        room, rows = self._room(), dict[Depot, Rows]()
-        for depot in room.lineup.serving:
+        room, rows = self._room(), dict[BlobDirectory, Rows]()
+        for directory in room.lineup.serving:
             held = set(
-                await depot.reads.read_in_thread(partial(depot.lookups.held_among, [blob.digest for blob in blobs]))
+                await directory.reads.read_in_thread(
+                    partial(directory.lookups.held_among, [blob.digest for blob in blobs])
+                )
             )
-            rows[depot] = [(blob, True) for blob in blobs if blob.digest in held]
+            rows[directory] = [(blob, True) for blob in blobs if blob.digest in held]
         found = {each.blob: each for each in await trio.to_thread.run_sync(_misplaced, room, rows)}
         return [found[blob] for blob in blobs if blob in found]
 
     async def _wait_for_abandoned_writes(self, partitions: frozenset[Partition]) -> None:
         """The writes of a cancelled put go on, and one of them may be refused."""
         while True:
-            serving = self._depots.lineup().serving
-            if stalled := [depot for depot in serving if depot.is_stalled()]:
-                raise Unavailable(Message("blobs.not-responding", path=stalled[0].directory.folder))
-            writing = (digest_in(key) for depot in serving for key in depot.writing() if not is_shard(key))
+            serving = self._directories.lineup().serving
+            if stalled := [directory for directory in serving if directory.is_stalled()]:
+                raise Unavailable(Message("blobs.not-responding", path=stalled[0].folder))
+            writing = (digest_in(key) for directory in serving for key in directory.writing() if not is_shard(key))
             if not any(partition_of(digest) in partitions for digest in writing if digest not in self._writer.busy):
                 return
             await trio.sleep(limits.disk_idle_look_seconds)
 
     def _room(self) -> _Room:
-        lineup, size = self._depots.lineup(), record_bytes(limits.blob_bytes_max)
-        rooms = {depot: depot.room_bytes() - size for depot in lineup.serving}
-        is_whole = len(lineup.serving) == len(self._depots.folders)  # else the blobs would soon move back
+        lineup, size = self._directories.lineup(), record_bytes(limits.blob_bytes_max)
+        rooms = {directory: directory.room_bytes() - size for directory in lineup.serving}
+        is_whole = len(lineup.serving) == len(self._directories.folders)  # else the blobs would soon move back
         ample = [d for d, room in rooms.items() if room >= lineup.kept_free_bytes(d)]
-        roomy = [depot for depot, room in rooms.items() if room >= 0]
+        roomy = [directory for directory, room in rooms.items() if room >= 0]
         return _Room(lineup, roomy, ample if is_whole else (), self._lacks_disks())
 
     def _lacks_disks(self) -> bool:
-        return self._depots.lineup().disks_count < self._depots.copies_count
+        return self._directories.lineup().disks_count < self._directories.copies_count
 
     async def copy(self, blobs: Sequence[BlobRef]) -> None:
         writer, room = self._writer, self._room()
-        takers = [depot for depot in room.lineup.takers(writer.wanted()) if depot in room.roomy]
+        takers = [directory for directory in room.lineup.takers(writer.wanted()) if directory in room.roomy]
         jobs: list[Job] = []
         failures: list[Unavailable] = []
         with writer.reserving([blob.digest for blob in blobs]):
@@ -120,7 +124,7 @@ class Balance:
 
     async def tidy(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
         room = self._room()
-        plans: dict[Digest, list[Depot]] = {}
+        plans: dict[Digest, list[BlobDirectory]] = {}
         jobs: list[Job] = []
         failures: list[Unavailable] = []
         with self._writer.observing() as changed, self._writer.reserving([blob.digest for blob in blobs]):
@@ -135,13 +139,15 @@ class Balance:
                 failures.append(error)
             for digest, keepers in plans.items():
                 await trio.lowlevel.checkpoint()
-                is_verified = keepers == [depot for depot in keepers if await depot.reads.is_sound(digest)]
+                is_verified = keepers == [directory for directory in keepers if await directory.reads.is_sound(digest)]
                 if is_verified and digest not in changed:  # else a put may count on other copies
                     self._drop_others(digest, keepers)
         if failures:
             raise failures[0]
 
-    async def _prepare(self, blob: BlobRef, room: _Room, touch_max: GcEpoch | None, jobs: list[Job]) -> list[Depot]:
+    async def _prepare(
+        self, blob: BlobRef, room: _Room, touch_max: GcEpoch | None, jobs: list[Job]
+    ) -> list[BlobDirectory]:
         """Return the directories that should hold a blob, and add the job that brings it there. Raises Unavailable."""
         digest = blob.digest
         holders = list(self._writer.places(digest))
@@ -149,52 +155,54 @@ class Balance:
         keepers = room.keepers(blob, holders, count) if holders else []
         if holders and len(keepers) < count:
             raise Unavailable(Message("blobs.no-room-to-move", needed=count, count=len(keepers)))
-        done = [depot for depot in keepers if await depot.reads.is_sound(digest)]
+        done = [directory for directory in keepers if await directory.reads.is_sound(digest)]
         if len(done) < len(keepers) and (data := await self._writer.read(digest, [*done, *holders])) is not None:
             jobs.append(Job(data, done, count, keepers))
         return keepers
 
     def _count_for(self, digest: Digest, touch_max: GcEpoch | None) -> int:
         """On how many disks a blob has to stay."""
-        places, touches = self._writer.places(digest), self._depots.touches
+        places, touches = self._writer.places(digest), self._directories.touches
         touched = max([touches.epoch_of(digest), *(place.touch for place in places.values())])
         is_old = touch_max is not None and touched <= touch_max and touches.remembers(GcEpoch(touch_max + 1))
-        staying_count = disks_count([depot for depot in places if not depot.is_leaving])
+        staying_count = disks_count([directory for directory in places if not directory.is_leaving])
         kept_count = max(staying_count, min(disks_count(list(places)), limits.single_machine_disks))
         return self._writer.wanted(1 if is_old else kept_count)
 
-    def _drop_others(self, digest: Digest, keepers: Sequence[Depot]) -> None:
+    def _drop_others(self, digest: Digest, keepers: Sequence[BlobDirectory]) -> None:
         places = self._writer.places(digest)
-        kept = [depot for depot in keepers if depot in places and not depot.is_leaving]
+        kept = [directory for directory in keepers if directory in places and not directory.is_leaving]
         if disks_count(kept) < max(len(keepers), self._writer.wanted()) or self._writer.is_writing(digest):
             return
         newest = max(place.touch for place in places.values())
-        if any(places[depot].touch < newest for depot in kept):
-            self._depots.touches.touch(digest, GcEpoch(newest))
-        for depot in self._depots.lineup().serving:
-            is_spared = depot in places and not depot.is_leaving and self._lacks_disks()
-            if depot not in kept and not is_spared:
-                depot.forget(digest)  # also a damaged record
+        if any(places[directory].touch < newest for directory in kept):
+            self._directories.touches.touch(digest, GcEpoch(newest))
+        for directory in self._directories.lineup().serving:
+            is_spared = directory in places and not directory.is_leaving and self._lacks_disks()
+            if directory not in kept and not is_spared:
+                directory.forget(digest)  # also a damaged record
 
 
-def _misplaced(room: _Room, rows: dict[Depot, Rows]) -> list[Misplaced]:
-    holders: dict[BlobRef, list[Depot]] = {}
+def _misplaced(room: _Room, rows: dict[BlobDirectory, Rows]) -> list[Misplaced]:
+    holders: dict[BlobRef, list[BlobDirectory]] = {}
     damaged: set[Digest] = set()
-    for depot, own in rows.items():
+    for directory, own in rows.items():
         for blob, is_held in own:
             if is_held:
-                holders.setdefault(blob, []).append(depot)
+                holders.setdefault(blob, []).append(directory)
             else:
                 damaged.add(blob.digest)
     found, wanted = list[Misplaced](), room.lineup.copies_count
-    for blob, depots in holders.items():
-        count = disks_count(depots)
+    for blob, directories in holders.items():
+        count = disks_count(directories)
         if count < wanted:
             found.append(Misplaced(blob, count, wanted - count, 0))
             continue
-        moving = sum(depot not in depots for depot in room.keepers(blob, depots, wanted))
-        moving = max(moving, wanted - disks_count([depot for depot in depots if not depot.is_leaving]))
-        has_surplus = len(depots) > wanted and (not room.lacks_disks or any(depot.is_leaving for depot in depots))
+        moving = sum(directory not in directories for directory in room.keepers(blob, directories, wanted))
+        moving = max(moving, wanted - disks_count([directory for directory in directories if not directory.is_leaving]))
+        has_surplus = len(directories) > wanted and (
+            not room.lacks_disks or any(directory.is_leaving for directory in directories)
+        )
         if moving or has_surplus or blob.digest in damaged:
             found.append(Misplaced(blob, count, 0, moving))
     return found

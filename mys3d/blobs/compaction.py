@@ -15,11 +15,11 @@ import msgspec
 
 from mys3d import limits
 from mys3d.blobs import index_ranges, reclaiming, record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.scan import headers
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.verify import Bad, live_record
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
@@ -63,97 +63,97 @@ class Copied:
     bad: list[Bad] = field(default_factory=list)  # not copied: to be quarantined, and repaired first
 
 
-def choose(directory: Directory, goal: Goal, last: int = _EVERYTHING) -> int | None:
+def choose(storage: VolumeStorage, goal: Goal, last: int = _EVERYTHING) -> int | None:
     """Return the sealed volume up to number `last` that frees the most for each copied byte, of those that fit.
 
     None: there is none to copy now. A volume with damaged records waits until they are repaired or collected: they may
     be the last copies.
     """
-    room_bytes = directory.space().compaction_room_bytes
+    room_bytes = storage.space().compaction_room_bytes
     gains = {
-        number: directory.dead_bytes(number) / use.held_bytes
-        for number in directory.sealed_numbers()
+        number: storage.dead_bytes(number) / use.held_bytes
+        for number in storage.sealed_numbers()
         if number <= last
-        and 0 < (use := directory.index.use_of(number)).held_bytes <= room_bytes
+        and 0 < (use := storage.index.use_of(number)).held_bytes <= room_bytes
         and not use.quarantined_count
-        and _is_worth_it(directory, number, goal)
+        and _is_worth_it(storage, number, goal)
     }
     return max(gains, key=gains.__getitem__, default=None)
 
 
-def seal_early(directory: Directory, goal: Goal) -> bool:
+def seal_early(storage: VolumeStorage, goal: Goal) -> bool:
     """Begin the next volume if the current one is worth compacting: on a large disk it may never become full.
 
     Waits for the disk: runs in a thread. Raises Unavailable.
     """
 
     def is_due(number: int) -> bool:
-        use = directory.index.use_of(number)
-        if use.quarantined_count or not _is_worth_it(directory, number, goal):
+        use = storage.index.use_of(number)
+        if use.quarantined_count or not _is_worth_it(storage, number, goal):
             return False
         if not use.held_bytes:
             return True
-        is_enough = directory.dead_bytes(number) >= goal.seal_bytes_min
-        return is_enough and use.held_bytes <= directory.space().compaction_room_bytes
+        is_enough = storage.dead_bytes(number) >= goal.seal_bytes_min
+        return is_enough and use.held_bytes <= storage.space().compaction_room_bytes
 
-    return directory.seal(is_due)
+    return storage.seal(is_due)
 
 
-def remove_empty(directory: Directory) -> int:
+def remove_empty(storage: VolumeStorage) -> int:
     """Remove all sealed volumes that hold nothing, and return their number. Runs in a thread. Raises Unavailable."""
-    sealed = directory.sealed_numbers()  # first: a volume gets no more rows once it is sealed
-    numbers = sorted(set(sealed) - directory.index.volumes)
+    sealed = storage.sealed_numbers()  # first: a volume gets no more rows once it is sealed
+    numbers = sorted(set(sealed) - storage.index.volumes)
     try:
         if numbers:
-            reclaiming.remove_volumes(directory, numbers)
+            reclaiming.remove_volumes(storage, numbers)
     finally:
-        directory.copied_bytes = 0
+        storage.copied_bytes = 0
     return len(numbers)
 
 
-def blocker(directory: Directory, goal: Goal, last: int) -> Message | None:
+def blocker(storage: VolumeStorage, goal: Goal, last: int) -> Message | None:
     """Why volumes up to number `last` are still worth compacting after a compaction. None: there are none."""
-    numbers = [number for number in directory.volume_numbers() if number <= last]
-    left = [directory.index.use_of(number) for number in numbers if _is_worth_it(directory, number, goal)]
+    numbers = [number for number in storage.volume_numbers() if number <= last]
+    left = [storage.index.use_of(number) for number in numbers if _is_worth_it(storage, number, goal)]
     sound = [use.held_bytes for use in left if not use.quarantined_count]
-    lacking_bytes = min(sound, default=0) - directory.space().compaction_room_bytes
+    lacking_bytes = min(sound, default=0) - storage.space().compaction_room_bytes
     if sound and lacking_bytes > 0:
         lacking = -(-lacking_bytes // limits.MIB)
-        return Message("reclaim.needs-room", path=directory.folder, mebibytes=lacking)
+        return Message("reclaim.needs-room", path=storage.folder, mebibytes=lacking)
     if len(sound) < len(left):
-        return Message("reclaim.damaged-blobs", path=directory.folder)
+        return Message("reclaim.damaged-blobs", path=storage.folder)
     return None
 
 
-def _is_worth_it(directory: Directory, number: int, goal: Goal) -> bool:
-    if not directory.has_dead_records(number):
+def _is_worth_it(storage: VolumeStorage, number: int, goal: Goal) -> bool:
+    if not storage.has_dead_records(number):
         return False
-    dead_bytes = directory.dead_bytes(number)
-    return 100 * dead_bytes >= goal.dead_percent * (dead_bytes + directory.index.use_of(number).held_bytes)
+    dead_bytes = storage.dead_bytes(number)
+    return 100 * dead_bytes >= goal.dead_percent * (dead_bytes + storage.index.use_of(number).held_bytes)
 
 
-def copy_step(directory: Directory, reader: Reader, number: int, offset: int, bytes_max: int) -> Copied:
+def copy_step(storage: VolumeStorage, reader: Reader, number: int, offset: int, bytes_max: int) -> Copied:
     """Copy live records of a volume from `offset` on. Waits for the disk: runs in a thread. Raises Unavailable."""
     copied = Copied()
-    source = directory.pin(number)
+    source = storage.pin(number)
     if source is None:
         return copied
     try:
-        moves = _live(directory, reader, source, max(offset, record.RECORDS_START), bytes_max, copied)
+        moves = _live(storage, reader, source, max(offset, record.RECORDS_START), bytes_max, copied)
     finally:
-        directory.unpin(source)
+        storage.unpin(source)
     if moves:
-        directory.move(moves)
+        storage.move(moves)
     return copied
 
 
-def left_behind(directory: Directory, reader: Reader, number: int) -> list[Bad]:
+def left_behind(storage: VolumeStorage, reader: Reader, number: int) -> list[Bad]:
     """The live records that remain in a volume that was copied: they have no readable header. Raises Unavailable."""
-    if directory.index.use_of(number).held_bytes == 0:
+    if storage.index.use_of(number).held_bytes == 0:
         return []
     bad: list[Bad] = []
-    for key, place in index_ranges.within(directory.index, number, [(0, _EVERYTHING)]):
-        if directory.offline is not None:
+    for key, place in index_ranges.within(storage.index, number, [(0, _EVERYTHING)]):
+        if storage.offline is not None:
             break
         try:
             reader.read_waiting(key, place, 0, place.length)
@@ -163,7 +163,7 @@ def left_behind(directory: Directory, reader: Reader, number: int) -> list[Bad]:
 
 
 def _live(
-    directory: Directory, reader: Reader, source: Volume, start: int, bytes_max: int, copied: Copied
+    storage: VolumeStorage, reader: Reader, source: Volume, start: int, bytes_max: int, copied: Copied
 ) -> list[tuple[NewBlob, Place]]:
     """Read and verify the live records of one step."""
     moves: list[tuple[NewBlob, Place]] = []
@@ -171,7 +171,7 @@ def _live(
         if copied.bytes_count >= bytes_max or seen_count >= limits.headers_step_max:
             copied.next_offset = header.offset
             break
-        if (live := live_record(directory, source.header.number, header)) is None:
+        if (live := live_record(storage, source.header.number, header)) is None:
             continue
         key, place = live
         copied.bytes_count += record.record_bytes(place.length)
@@ -179,7 +179,7 @@ def _live(
             data = reader.read_waiting(key, place, 0, place.length)
         except Damaged as error:
             copied.bad.append(Bad(key, place, error))
-            if directory.offline is not None:
+            if storage.offline is not None:
                 break
             continue
         blob = NewBlob(header.digest, (data,), place.length, place.touch, header.flags, header.sub_digests)

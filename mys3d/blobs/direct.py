@@ -1,4 +1,4 @@
-"""Append records, large ones past the page cache.        Floor: blobs (driver). Called by: blobs.directory.
+"""Append records, large ones past the page cache.        Floor: blobs (driver). Called by: blobs.storage.
 
 Law: a direct write covers only whole blocks that lie within the new records, so it never touches a block that holds
 older bytes. The partial blocks at both ends, small records, and whatever a direct write did not take go through the

@@ -16,9 +16,9 @@ import trio
 from mys3d import limits
 from mys3d.blobs import identity, opening
 from mys3d.blobs.balance import Balance
-from mys3d.blobs.depots import Depots
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.rendezvous import disks_count
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.vetting import check_rest, refuse_unwritable, vet
 from mys3d.blobs.writer import Writer
 from mys3d.config import BlobsFolder
@@ -37,55 +37,57 @@ log = structlog.get_logger("mys3d.blobs")
 class StoreDisks:
     """The disks of a `BlobStore`."""
 
-    def __init__(self, depots: Depots, writer: Writer) -> None:
+    def __init__(self, directories: BlobDirectories, writer: Writer) -> None:
         self.requests_count = 0
-        self._depots: Final = depots
+        self._directories: Final = directories
         self._writer: Final = writer
-        self._balance: Final = Balance(depots, writer)
+        self._balance: Final = Balance(directories, writer)
 
     @property
     def copies_count(self) -> int:
-        return self._depots.copies_count
+        return self._directories.copies_count
 
     @property
     def returned(self) -> frozenset[str]:
-        return frozenset(str(path) for path in self._depots.returned if _serving_at(self._depots, path) is not None)
+        return frozenset(
+            str(path) for path in self._directories.returned if _serving_at(self._directories, path) is not None
+        )
 
     def want(self, copies_count: int, mirrors_count: int) -> None:
-        depots = self._depots
-        depots.mirrors_count = mirrors_count
-        if copies_count != depots.copies_count:
-            depots.copies_count = copies_count
-            depots.rearrange()
+        directories = self._directories
+        directories.mirrors_count = mirrors_count
+        if copies_count != directories.copies_count:
+            directories.copies_count = copies_count
+            directories.rearrange()
 
     async def wake(self) -> None:
-        folders = [depot.folder for depot in self._depots.lineup().serving]
-        await trio.to_thread.run_sync(self._depots.world.spindles.wake, folders, abandon_on_cancel=True)
+        folders = [directory.folder for directory in self._directories.lineup().serving]
+        await trio.to_thread.run_sync(self._directories.world.spindles.wake, folders, abandon_on_cancel=True)
 
     async def check(self) -> None:
         """A sleeping drive may answer a read from its cache, so it is woken with a write first."""
         await self.wake()
         async with trio.open_nursery() as nursery:
-            for depot in self._depots.lineup().serving:
-                nursery.start_soon(depot.probe, True)
+            for directory in self._directories.lineup().serving:
+                nursery.start_soon(directory.probe, True)
 
     def use_tiers(self, is_on: bool) -> None:
-        depots = self._depots
-        if is_on != depots.uses_tiers:
-            depots.uses_tiers = is_on
-            depots.rearrange()
+        directories = self._directories
+        if is_on != directories.uses_tiers:
+            directories.uses_tiers = is_on
+            directories.rearrange()
 
     def subscribe(self, listener: Callable[[], None]) -> None:
-        self._depots.on_changes.append(listener)
+        self._directories.on_changes.append(listener)
 
     def subscribe_suspicions(self, listener: Suspicion) -> None:
-        self._depots.on_suspicions.append(listener)
+        self._directories.on_suspicions.append(listener)
 
     def subscribe_unfinished(self, listener: Callable[[Digest], None]) -> None:
         self._writer.on_unfinished.append(listener)
 
     def subscribe_damage(self, listener: Callable[[BlobRef], None]) -> None:
-        self._depots.on_damages.append(listener)
+        self._directories.on_damages.append(listener)
 
     def may_lack_copies(self, digest: Digest) -> bool:
         return self._writer.may_lack_copies(digest)
@@ -103,27 +105,27 @@ class StoreDisks:
         await self._balance.tidy(blobs, touch_max)
 
     async def inspect(self, path: str, replaced: str = "") -> NewDisk:
-        async with self._depots.changing:
-            return await self._vetted(path, _named(self._depots, replaced) if replaced else None, insists=True)
+        async with self._directories.changing:
+            return await self._vetted(path, _named(self._directories, replaced) if replaced else None, insists=True)
 
     async def add(self, path: str, capacity_bytes: int | None = None, *, insists: bool = False) -> None:
         if capacity_bytes is not None and capacity_bytes <= 0:
             raise Rejected(Reason.INVALID_COMMAND, Message("disks.bad-capacity", bytes=capacity_bytes))
-        async with self._depots.changing:
+        async with self._directories.changing:
             new = await self._vetted(path, None, insists=insists)
             with trio.CancelScope(shield=True):
                 await self._take_in(BlobsFolder(Path(new.path), capacity_bytes), None, {})
 
     async def replace(self, old: str, new: str, *, insists: bool = False) -> None:
-        depots = self._depots
-        async with depots.changing:
-            before = _named(self._depots, old)
+        directories = self._directories
+        async with directories.changing:
+            before = _named(self._directories, old)
             if old == new and str(before) in self.returned:
                 return
             path = Path((await self._vetted(new, before, insists=insists)).path)
-            folder = depots.folders[before] if path == before else BlobsFolder(path, None)
+            folder = directories.folders[before] if path == before else BlobsFolder(path, None)
             with trio.CancelScope(shield=True):
-                if (serving := _serving_at(self._depots, before)) is not None:
+                if (serving := _serving_at(self._directories, before)) is not None:
                     await self._take_in(folder, None, {serving.id: True})
                     return
                 await self._close_failed(before)
@@ -132,117 +134,121 @@ class StoreDisks:
     async def _vetted(self, path: str, replaced: Path | None, *, insists: bool) -> NewDisk:
         try:
             with trio.fail_after(limits.disk_hung_seconds):
-                check = partial(vet, self._depots, _absolute(path), replaced)
+                check = partial(vet, self._directories, _absolute(path), replaced)
                 new = await trio.to_thread.run_sync(check, abandon_on_cancel=True)
         except trio.TooSlowError as error:
             raise Unavailable(Message("blobs.not-responding", path=path)) from error
         except OSError as error:
             raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
-        if replaced is not None and (leaving := _serving_at(self._depots, replaced)) is not None:
-            check_rest(self._depots, leaving, new)
+        if replaced is not None and (leaving := _serving_at(self._directories, replaced)) is not None:
+            check_rest(self._directories, leaving, new)
         if new.doubts and not insists:
             raise Rejected(Reason.PRECONDITION_FAILED, refusal_for(*new.doubts))
         return new
 
     async def _take_in(self, folder: BlobsFolder, removed: Path | None, leaving: Mapping[bytes, bool]) -> None:
-        depots = self._depots
+        directories = self._directories
         try:
             await trio.to_thread.run_sync(refuse_unwritable, folder.path)
-            opened = await trio.to_thread.run_sync(depots.open_directory, folder.path, None)
+            opened = await trio.to_thread.run_sync(directories.open_directory, folder.path, None)
         except OSError as error:
             raise Unavailable(Message("blobs.unusable", path=folder.path, cause=message_of(error))) from error
         new_id = opened[0].identity.directory_id
         try:
             marks = {new_id: False, **leaving}
-            await _save(partial(depots.roster.change, new=(folder, new_id), removed=removed, leaving=marks))
+            await _save(partial(directories.roster.change, new=(folder, new_id), removed=removed, leaving=marks))
         except Unavailable:
             await trio.to_thread.run_sync(opened[0].close)
             raise
         log.info("blobs.added", folder=str(folder.path), disk=opened[1], blobs=opened[0].index.blobs_count)
-        depots.enter(folder, opened)
+        directories.enter(folder, opened)
         if removed is not None:
-            depots.drop(removed)
+            directories.drop(removed)
 
     def check_removal(self, path: str) -> None:
-        folder = _named(self._depots, path)
-        staying = [depot for depot in self._depots.lineup().serving if not depot.is_leaving]
-        if all(depot.folder == folder for depot in staying):
+        folder = _named(self._directories, path)
+        staying = [directory for directory in self._directories.lineup().serving if not directory.is_leaving]
+        if all(directory.folder == folder for directory in staying):
             raise Rejected(Reason.STILL_NEEDED, Message("disks.last-one", path=folder))
-        if (depot := _serving_at(self._depots, folder)) is not None and not depot.is_leaving:
-            check_rest(self._depots, depot, None)
+        if (directory := _serving_at(self._directories, folder)) is not None and not directory.is_leaving:
+            check_rest(self._directories, directory, None)
 
     async def remove(self, path: str) -> None:
-        depots = self._depots
-        async with depots.changing:
+        directories = self._directories
+        async with directories.changing:
             self.check_removal(path)
-            folder = _named(self._depots, path)
+            folder = _named(self._directories, path)
             with trio.CancelScope(shield=True):
-                if (depot := _serving_at(self._depots, folder)) is not None:
-                    await self._mark(depot.id, is_leaving=True)
+                if (directory := _serving_at(self._directories, folder)) is not None:
+                    await self._mark(directory.id, is_leaving=True)
                     return
-                await _save(partial(depots.roster.change, removed=folder))
+                await _save(partial(directories.roster.change, removed=folder))
                 await self._close_failed(folder)
-                depots.drop(folder)
+                directories.drop(folder)
                 log.info("blobs.removed", folder=str(folder))
 
     async def cancel_removal(self, path: str) -> None:
-        async with self._depots.changing:
-            folder = _named(self._depots, path)
-            known = self._depots.roster.id_at(folder)
-            if known is None or not self._depots.roster.is_leaving(known):
+        async with self._directories.changing:
+            folder = _named(self._directories, path)
+            known = self._directories.roster.id_at(folder)
+            if known is None or not self._directories.roster.is_leaving(known):
                 raise Rejected(Reason.INVALID_COMMAND, Message("disks.not-leaving", path=folder))
             with trio.CancelScope(shield=True):
                 await self._mark(known, is_leaving=False)
 
     async def _mark(self, directory_id: bytes, *, is_leaving: bool) -> None:
-        await _save(partial(self._depots.roster.change, leaving={directory_id: is_leaving}))
-        self._depots.rearrange()
+        await _save(partial(self._directories.roster.change, leaving={directory_id: is_leaving}))
+        self._directories.rearrange()
 
     async def finish_removal(self, path: str) -> bool:
-        depots = self._depots
-        async with depots.changing:
-            depot = _serving_at(self._depots, Path(path))
-            if depot is None or not depot.is_leaving or depot.index.held_bytes or depot.writing():
+        directories = self._directories
+        async with directories.changing:
+            directory = _serving_at(self._directories, Path(path))
+            if directory is None or not directory.is_leaving or directory.index.held_bytes or directory.writing():
                 return False
-            if not depot.monitor.is_present():  # the files at its path may be those of another directory
+            if not directory.monitor.is_present():  # the files at its path may be those of another directory
                 return False
-            lineup, folder = depots.lineup(), depot.folder
-            if disks_count([each for each in lineup.serving if each is not depot]) < lineup.copies_count:
+            lineup, folder = directories.lineup(), directory.folder
+            if disks_count([each for each in lineup.serving if each is not directory]) < lineup.copies_count:
                 raise Unavailable(Message("blobs.still-needed", path=folder))
             with trio.CancelScope(shield=True):
-                await self._give_up(depot)
+                await self._give_up(directory)
         log.info("blobs.removed", folder=str(folder))
         return True
 
-    async def _give_up(self, depot: Depot) -> None:
+    async def _give_up(self, directory: BlobDirectory) -> None:
         """It is reported as leaving until its disk may be unmounted. What could not be read stays for a rescue."""
-        depots, directory = self._depots, depot.directory
-        has_remains = directory.unreadable_count > 0 or bool(directory.index.volumes)  # of quarantined records
+        directories, storage = self._directories, directory.storage
+        has_remains = storage.unreadable_count > 0 or bool(storage.index.volumes)  # of quarantined records
         unfinished = Message("blobs.removal-unfinished")
-        await depots.take_out(depot, Event.RELEASED, unfinished)
+        await directories.take_out(directory, Event.RELEASED, unfinished)
         try:
-            await _save(partial(depots.roster.change, removed=directory.folder))
+            await _save(partial(directories.roster.change, removed=storage.folder))
         except Unavailable:
-            depots.absent.report(directory.folder, Event.REFUSED, directory.monitor.status.cause or unfinished)
+            directories.absent.report(storage.folder, Event.REFUSED, storage.monitor.status.cause or unfinished)
             raise
         if has_remains:
-            log.warning("blobs.not_deleted", folder=str(directory.folder), why="it has damaged records or volumes")
+            log.warning("blobs.not_deleted", folder=str(storage.folder), why="it has damaged records or volumes")
         else:
-            await trio.to_thread.run_sync(_delete_files, directory.folder)
-        depots.drop(directory.folder)
+            await trio.to_thread.run_sync(_delete_files, storage.folder)
+        directories.drop(storage.folder)
 
     async def release_failed(self) -> None:
-        depots = self._depots
-        failed = [depot for depot in depots.each if depot.offline is not None and not depots.may_revive(depot)]
-        async with depots.changing:
-            for depot in failed:
-                if depot in depots.each:
-                    await self._close_failed(depot.folder)
+        directories = self._directories
+        failed = [
+            directory
+            for directory in directories.each
+            if directory.offline is not None and not directories.may_revive(directory)
+        ]
+        async with directories.changing:
+            for directory in failed:
+                if directory in directories.each:
+                    await self._close_failed(directory.folder)
 
     async def _close_failed(self, folder: Path) -> None:
-        for depot in self._depots.each:
-            if depot.folder == folder and (cause := depot.monitor.status.cause):
-                await self._depots.take_out(depot, Event.CLOSED, cause)
+        for directory in self._directories.each:
+            if directory.folder == folder and (cause := directory.monitor.status.cause):
+                await self._directories.take_out(directory, Event.CLOSED, cause)
 
 
 async def _save(change: Callable[[], None]) -> None:
@@ -252,21 +258,21 @@ async def _save(change: Callable[[], None]) -> None:
         raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
 
 
-def _serving_at(depots: Depots, folder: Path) -> Depot | None:
-    return next((depot for depot in depots.lineup().serving if depot.folder == folder), None)
+def _serving_at(directories: BlobDirectories, folder: Path) -> BlobDirectory | None:
+    return next((directory for directory in directories.lineup().serving if directory.folder == folder), None)
 
 
-def _named(depots: Depots, path: str) -> Path:
-    folder = _find(depots, Path(path)) or _find(depots, _absolute(path))
+def _named(directories: BlobDirectories, path: str) -> Path:
+    folder = _find(directories, Path(path)) or _find(directories, _absolute(path))
     if folder is None:
-        known = tuple(map(str, depots.folders))
+        known = tuple(map(str, directories.folders))
         raise Rejected(Reason.INVALID_COMMAND, Message("disks.unknown-directory", path=path, known=known))
     return folder
 
 
-def _find(depots: Depots, path: Path) -> Path | None:
+def _find(directories: BlobDirectories, path: Path) -> Path | None:
     """Return the directory at or directly in a path. No disk is asked, since the one that is meant may hang."""
-    folders = list(depots.folders)
+    folders = list(directories.folders)
     if path in folders:
         return path
     inside = [folder for folder in folders if folder.parent == path]

@@ -1,6 +1,6 @@
 """How much of the disk the records of each volume take, live or dead.        Floor: blobs (driver).
 
-Called by: blobs.directory.
+Called by: blobs.storage.
 Law: a volume takes its whole length, unless its file system is known to free the blocks of a hole. `st_blocks` does not
 prove that: btrfs leaves a hole out of it, and still keeps the extent for as long as any byte of it is in use.
 Source: fs/btrfs/extent-tree.c.

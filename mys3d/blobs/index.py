@@ -1,5 +1,4 @@
-"""Where each blob and shard is stored: key -> volume, offset, length.        Floor: blobs (driver). Called by:
-blobs.directory.
+"""Where each blob and shard is stored: key -> volume, offset, length.
 
 Law: a row is written only after its record is durable, and can be rebuilt from the volumes. There is no write-ahead
 log: after a crash the rows after the last complete position are read from the volumes again.

@@ -10,11 +10,11 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import compaction
-from mys3d.blobs.depots import Depots
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.late import take_back_late_disks
 from mys3d.blobs.serving import compactor
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.tiers import Tiers
 from mys3d.blobs.watching import watch
 from mys3d.messages import Message
@@ -22,8 +22,10 @@ from mys3d.runtime.ticks import next_tick
 
 
 class Maintenance:
-    def __init__(self, depots: Depots, disks: StoreDisks, tiers: Tiers, is_quiet: Callable[[], bool]) -> None:
-        self._depots: Final = depots
+    def __init__(
+        self, directories: BlobDirectories, disks: StoreDisks, tiers: Tiers, is_quiet: Callable[[], bool]
+    ) -> None:
+        self._directories: Final = directories
         self._disks: Final = disks
         self._tiers: Final = tiers
         self._is_quiet: Final = is_quiet
@@ -35,8 +37,8 @@ class Maintenance:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._sweep)
             nursery.start_soon(self._compact, hours)
-            nursery.start_soon(watch, self._depots, self._is_quiet)
-            nursery.start_soon(take_back_late_disks, self._depots)
+            nursery.start_soon(watch, self._directories, self._is_quiet)
+            nursery.start_soon(take_back_late_disks, self._directories)
             nursery.start_soon(self._tiers.run)
 
     async def _rest(self) -> None:
@@ -45,22 +47,26 @@ class Maintenance:
     async def _sweep(self) -> None:
         while True:
             await self._rest()
-            for depot in self._depots.each:
-                await compactor.punch_dead(depot)
-            await self._depots.reopen_some()
+            for directory in self._directories.each:
+                await compactor.punch_dead(directory)
+            await self._directories.reopen_some()
 
     async def _compact(self, hours: compaction.Hours | None) -> None:
         looked_at = trio.current_time()
         while True:
             await self._rest()
-            staying = [depot for depot in self._depots.each if depot.offline is None and not depot.is_leaving]
-            pressures = {depot: depot.directory.space().pressure for depot in staying}
+            staying = [
+                directory
+                for directory in self._directories.each
+                if directory.offline is None and not directory.is_leaving
+            ]
+            pressures = {directory: directory.storage.space().pressure for directory in staying}
             pause_seconds = (1 - max(pressures.values(), default=0)) * limits.compaction_pause_seconds
             if trio.current_time() - looked_at >= pause_seconds:
                 looked_at = trio.current_time()
                 await self._compact_each(sorted(pressures, key=pressures.__getitem__, reverse=True), hours)
 
-    async def _compact_each(self, depots: Sequence[Depot], hours: compaction.Hours | None) -> None:
+    async def _compact_each(self, directories: Sequence[BlobDirectory], hours: compaction.Hours | None) -> None:
         """Give each directory a limited turn, so that one with much to do does not keep a full one waiting."""
         requests_count = self._disks.requests_count
 
@@ -71,18 +77,20 @@ class Maintenance:
 
         async with self._compacting:
             with trio.CancelScope() as self._background:
-                for depot in depots:
+                for directory in directories:
                     if hours is not None and await hours.must_wait():
                         return
-                    await compactor.compact(depot, seconds=limits.compaction_pause_seconds, may_hurry=may_hurry)
+                    await compactor.compact(directory, seconds=limits.compaction_pause_seconds, may_hurry=may_hurry)
 
     async def reclaim(self, *, purges: bool) -> list[Message]:
         self._background.cancel()  # it is slow on purpose; what it has copied stays copied
         async with self._compacting:
             goal = compaction.PURGE if purges else compaction.RECLAIM
-            blockers = [await compactor.compact(depot, goal) for depot in self._depots.each]
-        blockers += [Message("reclaim.disk-offline", path=folder) for folder in self._depots.absent]
+            blockers = [await compactor.compact(directory, goal) for directory in self._directories.each]
+        blockers += [Message("reclaim.disk-offline", path=folder) for folder in self._directories.absent]
         if purges:
-            unreadable = [depot.folder for depot in self._depots.each if depot.directory.unreadable_count]
+            unreadable = [
+                directory.folder for directory in self._directories.each if directory.storage.unreadable_count
+            ]
             blockers += [Message("reclaim.unreadable-volumes", path=folder) for folder in unreadable]
         return [blocker for blocker in blockers if blocker]

@@ -1,6 +1,6 @@
 """Open the volumes of a directory, and complete or rebuild its index.        Floor: blobs (driver).
 
-Called by: blobs.directory.
+Called by: blobs.storage.
 Law: the volumes are the source of truth. The index is trusted up to its position, and rebuilt if it is unreadable or
 does not fit the volumes. Memory stays bounded for any number of blobs.
 """

@@ -14,14 +14,14 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.depots import Depots
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.index import QUARANTINED, IndexLost, Place
 from mys3d.blobs.reader import Reader, Span
 from mys3d.blobs.record import Key
 from mys3d.blobs.rendezvous import disks_count
 from mys3d.blobs.scan import headers
-from mys3d.blobs.serving.depot import Depot, load_everywhere
+from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.verify import live_record
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRange, BlobRef
@@ -30,39 +30,43 @@ from mys3d.model.shards import shard_bytes
 from mys3d.ports import Bytes
 from mys3d.ports.disk_order import Stretch
 
-_Spans = dict[Depot, list[Span]]
+_Spans = dict[BlobDirectory, list[Span]]
 
 
 class StoreOrder:
     """The hard disks of a `BlobStore`."""
 
-    def __init__(self, depots: Depots, disks: StoreDisks, likely: Callable[[Digest], list[Depot]]) -> None:
+    def __init__(
+        self, directories: BlobDirectories, disks: StoreDisks, likely: Callable[[Digest], list[BlobDirectory]]
+    ) -> None:
         """`likely`: the directories in which a read looks for a copy, in its order."""
-        self._depots: Final = depots
+        self._directories: Final = directories
         self._disks: Final = disks
         self._likely: Final = likely
 
     @property
     def hard_disks_count(self) -> int:
-        return disks_count([depot for depot in self._depots.each if depot.is_hard_disk and depot.offline is None])
+        return disks_count(
+            [directory for directory in self._directories.each if directory.is_hard_disk and directory.offline is None]
+        )
 
     async def positions(self, digests: Sequence[Digest]) -> list[Stretch | None]:
         found = await self._first_records(digests)
-        numbers = {depot: number for number, depot in enumerate(self._depots.each)}
+        numbers = {directory: number for number, directory in enumerate(self._directories.each)}
         records = (found.get(digest) for digest in digests)
         return [None if each is None else Stretch(numbers.get(each[0], 0), *_span_of(each[2])) for each in records]
 
     async def copies_in(self, stretch: Stretch) -> list[BlobRef]:
-        depots = self._depots.each
-        if not 0 <= stretch.directory < len(depots) or not _is_usable(depot := depots[stretch.directory]):
+        directories = self._directories.each
+        if not 0 <= stretch.directory < len(directories) or not _is_usable(directory := directories[stretch.directory]):
             return []
         start = max(stretch.start, record.RECORDS_START)
         span = stretch.volume, start, min(stretch.stop, start + limits.stretch_bytes + 2 * limits.blob_bytes_max)
-        await self._read_spans({depot: [span]})
+        await self._read_spans({directory: [span]})
         try:
-            return await depot.reads.read_in_thread(partial(_copies_in, depot, span))
+            return await directory.reads.read_in_thread(partial(_copies_in, directory, span))
         except IndexLost as error:
-            depot.monitor.report_index(error)
+            directory.monitor.report_index(error)
             raise
 
     async def read_copies(self, blobs: Sequence[BlobRef]) -> dict[BlobRef, Bytes]:
@@ -70,79 +74,85 @@ class StoreOrder:
         found: dict[BlobRef, Bytes] = {}
         with suppress(Unavailable):  # the caller reads the others in the usual way
             first = await self._first_records([blob.digest for blob in blobs])
-            copies = {digest: (depot, place) for digest, (depot, key, place) in first.items() if key == digest}
-            await self._read_spans(_by_depot((depot, _span_of(place)) for depot, place in copies.values()))
+            copies = {digest: (directory, place) for digest, (directory, key, place) in first.items() if key == digest}
+            await self._read_spans(_by_directory((directory, _span_of(place)) for directory, place in copies.values()))
             for blob in (blob for blob in blobs if blob.digest in copies):
-                depot, place = copies[blob.digest]
+                directory, place = copies[blob.digest]
                 with suppress(Damaged):  # it is quarantined and reported
-                    data = await depot.reads.read(blob.digest, 0, place.length, limits.disk_stalled_seconds)
+                    data = await directory.reads.read(blob.digest, 0, place.length, limits.disk_stalled_seconds)
                     if data is not None and len(data) == blob.length:
                         found[blob] = data
         return found
 
     async def read_ahead(self, ranges: Sequence[BlobRange]) -> None:
-        spans: list[tuple[Depot, Span]] = []
+        spans: list[tuple[BlobDirectory, Span]] = []
         coded: list[BlobRange] = []
-        await load_everywhere(self._depots.each, [each.blob.digest for each in ranges])
+        await load_everywhere(self._directories.each, [each.blob.digest for each in ranges])
         for each in ranges:
-            places = ((depot, depot.lookups.find(each.blob.digest)) for depot in self._likely(each.blob.digest))
-            if copy := next(((depot, place) for depot, place in places if place is not None), None):
+            places = (
+                (directory, directory.lookups.find(each.blob.digest)) for directory in self._likely(each.blob.digest)
+            )
+            if copy := next(((directory, place) for directory, place in places if place is not None), None):
                 spans.append((copy[0], _span_of(copy[1], each.start, each.stop)))
             elif each.blob.length >= limits.coded_bytes_min:
                 coded.append(each)
         shards = await self._shards_of([each.blob.digest for each in coded])
         for each in coded:
             spans += _needed_shards(each, shards.get(each.blob.digest, {}))
-        await self._read_spans(_by_depot(spans))
+        await self._read_spans(_by_directory(spans))
 
     async def read_shards_ahead(self, digests: Sequence[Digest]) -> None:
         records = (each for found in (await self._shards_of(digests)).values() for each in found.values())
-        await self._read_spans(_by_depot((depot, _span_of(place)) for depot, place in records))
+        await self._read_spans(_by_directory((directory, _span_of(place)) for directory, place in records))
 
-    async def _first_records(self, digests: Sequence[Digest]) -> dict[Digest, tuple[Depot, Key, Place]]:
+    async def _first_records(self, digests: Sequence[Digest]) -> dict[Digest, tuple[BlobDirectory, Key, Place]]:
         """Raises Unavailable."""
-        found: dict[Digest, tuple[Depot, Key, Place]] = {}
-        for depot in filter(_is_usable, self._depots.each):
+        found: dict[Digest, tuple[BlobDirectory, Key, Place]] = {}
+        for directory in filter(_is_usable, self._directories.each):
             if left := [digest for digest in digests if digest not in found]:
-                await depot.lookups.load(left)
-                for key, place in await depot.reads.read_in_thread(partial(_held_copies, depot, left)):
-                    found[Digest(key)] = depot, key, place
-        for depot in filter(_is_usable, self._depots.each):
-            shards = await depot.lookups.shards_of([digest for digest in digests if digest not in found])
+                await directory.lookups.load(left)
+                for key, place in await directory.reads.read_in_thread(partial(_held_copies, directory, left)):
+                    found[Digest(key)] = directory, key, place
+        for directory in filter(_is_usable, self._directories.each):
+            shards = await directory.lookups.shards_of([digest for digest in digests if digest not in found])
             for key, place in sorted(shards, key=lambda each: each[1]):  # a repaired one lies far from the rest
-                found.setdefault(record.digest_in(key), (depot, key, place))
+                found.setdefault(record.digest_in(key), (directory, key, place))
         return found
 
-    async def _shards_of(self, digests: Sequence[Digest]) -> dict[Digest, dict[int, tuple[Depot, Place]]]:
+    async def _shards_of(self, digests: Sequence[Digest]) -> dict[Digest, dict[int, tuple[BlobDirectory, Place]]]:
         """One held record of each shard, by blob and number."""
-        found: dict[Digest, dict[int, tuple[Depot, Place]]] = {}
-        for depot in self._depots.each if digests else ():
+        found: dict[Digest, dict[int, tuple[BlobDirectory, Place]]] = {}
+        for directory in self._directories.each if digests else ():
             with suppress(Unavailable):  # the read meets the error too
-                for key, place in await depot.lookups.shards_of(digests) if _is_answering(depot) else ():
+                for key, place in await directory.lookups.shards_of(digests) if _is_answering(directory) else ():
                     if not place.flags & QUARANTINED:
-                        found.setdefault(record.digest_in(key), {}).setdefault(record.number_in(key), (depot, place))
+                        found.setdefault(record.digest_in(key), {}).setdefault(
+                            record.number_in(key), (directory, place)
+                        )
         return found
 
     async def _read_spans(self, spans: _Spans) -> None:
-        async def read(depot: Depot) -> None:
+        async def read(directory: BlobDirectory) -> None:
             with trio.move_on_after(limits.disk_hung_seconds), suppress(Unavailable):  # the read meets the error too
-                async with depot.long_read:
-                    for some in _steps(_merged(spans[depot])):
-                        if _is_usable(depot):
-                            await depot.reads.read_in_thread(partial(depot.reads.with_reader, Reader.read_ahead, some))
+                async with directory.long_read:
+                    for some in _steps(_merged(spans[directory])):
+                        if _is_usable(directory):
+                            await directory.reads.read_in_thread(
+                                partial(directory.reads.with_reader, Reader.read_ahead, some)
+                            )
 
         async with trio.open_nursery() as nursery:
-            for depot in spans:
-                if _is_usable(depot) and depot.reads.prefetches:
-                    nursery.start_soon(read, depot)
+            for directory in spans:
+                if _is_usable(directory) and directory.reads.prefetches:
+                    nursery.start_soon(read, directory)
 
 
-def _is_answering(depot: Depot) -> bool:
-    return depot.offline is None and not depot.is_stalled()
+def _is_answering(directory: BlobDirectory) -> bool:
+    return directory.offline is None and not directory.is_stalled()
 
 
-def _is_usable(depot: Depot) -> bool:
-    return depot.is_hard_disk and _is_answering(depot)
+def _is_usable(directory: BlobDirectory) -> bool:
+    return directory.is_hard_disk and _is_answering(directory)
 
 
 def _span_of(place: Place, start: int = 0, stop: int = limits.blob_bytes_max) -> Span:
@@ -153,23 +163,25 @@ def _span_of(place: Place, start: int = 0, stop: int = limits.blob_bytes_max) ->
     return place.volume, place.offset + first, place.offset + last
 
 
-def _needed_shards(wanted: BlobRange, held: dict[int, tuple[Depot, Place]]) -> Iterator[tuple[Depot, Span]]:
+def _needed_shards(
+    wanted: BlobRange, held: dict[int, tuple[BlobDirectory, Place]]
+) -> Iterator[tuple[BlobDirectory, Span]]:
     """The data shards with these bytes. If one is missing, a read takes the first eight shards."""
     size = shard_bytes(wanted.blob.length)
     numbers = range(wanted.start // size, (wanted.stop - 1) // size + 1)
     if all(number in held for number in numbers):
         for number in numbers:
-            depot, place = held[number]
-            yield depot, _span_of(place, max(0, wanted.start - number * size), wanted.stop - number * size)
+            directory, place = held[number]
+            yield directory, _span_of(place, max(0, wanted.start - number * size), wanted.stop - number * size)
     elif len(held) >= limits.data_shards_count:
         for number in sorted(held)[: limits.data_shards_count]:
             yield held[number][0], _span_of(held[number][1])
 
 
-def _by_depot(spans: Iterable[tuple[Depot, Span]]) -> _Spans:
+def _by_directory(spans: Iterable[tuple[BlobDirectory, Span]]) -> _Spans:
     found: _Spans = {}
-    for depot, span in spans:
-        found.setdefault(depot, []).append(span)
+    for directory, span in spans:
+        found.setdefault(directory, []).append(span)
     return found
 
 
@@ -199,18 +211,18 @@ def _steps(spans: Iterable[Span]) -> Iterator[list[Span]]:
         yield step
 
 
-def _held_copies(depot: Depot, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
-    return [(digest, place) for digest in digests if (place := depot.lookups.find(digest)) is not None]
+def _held_copies(directory: BlobDirectory, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
+    return [(digest, place) for digest in digests if (place := directory.lookups.find(digest)) is not None]
 
 
-def _copies_in(depot: Depot, span: Span) -> list[BlobRef]:
+def _copies_in(directory: BlobDirectory, span: Span) -> list[BlobRef]:
     """Runs in a thread. Raises Unavailable, OSError."""
-    directory, (number, start, stop) = depot.directory, span
-    if (volume := directory.pin(number)) is None:
+    storage, (number, start, stop) = directory.storage, span
+    if (volume := storage.pin(number)) is None:
         return []
     try:
         found = headers(volume, start, min(stop, volume.end))
-        live = (each for each in found if each.flags == record.BLOB and live_record(directory, number, each))
+        live = (each for each in found if each.flags == record.BLOB and live_record(storage, number, each))
         return [BlobRef(each.digest, each.length) for each in live]
     finally:
-        directory.unpin(volume)
+        storage.unpin(volume)

@@ -48,8 +48,8 @@ class Volumes(Protocol):
 class Reader:
     """Reads of one directory. `nowait` becomes False if its file system does not support RWF_NOWAIT."""
 
-    def __init__(self, directory: Volumes) -> None:
-        self._directory = directory
+    def __init__(self, storage: Volumes) -> None:
+        self._storage = storage
         self.nowait = _NOWAIT != 0
         # The volume and offset at which the scrub has stopped, and up to where it has dropped that volume's cache.
         self.scrubbed: tuple[int, int | None, int] = (0, None, 0)
@@ -63,7 +63,7 @@ class Reader:
 
         If a blob is read piece by piece, its header is verified with the first piece and then kept.
         """
-        volume = self._directory.pin_open(place.volume) if self.nowait else None
+        volume = self._storage.pin_open(place.volume) if self.nowait else None
         if volume is None:
             return None
         try:
@@ -77,7 +77,7 @@ class Reader:
                 self._headers.pop(name, None)
             return found[1]
         finally:
-            self._directory.unpin(volume)
+            self._storage.unpin(volume)
 
     def read_waiting(self, key: Key, place: Place, start: int, stop: int) -> Bytes:
         """Return verified bytes [start, stop). Waits for the disk, so it runs in a thread. Raises Damaged.
@@ -89,7 +89,7 @@ class Reader:
 
     def read_with_header(self, key: Key, place: Place, start: int, stop: int) -> tuple[RecordHeader, Bytes]:
         """As `read_waiting`."""
-        volume = self._directory.pin(place.volume)
+        volume = self._storage.pin(place.volume)
         if volume is None:
             raise Damaged(digest_in(key), found=f"volume {place.volume} is missing")
         try:
@@ -98,7 +98,7 @@ class Reader:
             _forget_cached(volume, place)
             return self._read_once(volume, key, place, start, stop)
         finally:
-            self._directory.unpin(volume)
+            self._storage.unpin(volume)
 
     @property
     def prefetches(self) -> bool:
@@ -125,7 +125,7 @@ class Reader:
 
         All are requested before any is waited for, so the disk streams. Raises Unavailable."""
         for index, (number, start, stop) in enumerate(spans if hasattr(os, "posix_fadvise") else ()):
-            if (volume := self._directory.pin(number)) is None:
+            if (volume := self._storage.pin(number)) is None:
                 continue
             try:
                 with suppress(OSError):  # only a hint: the read meets the error too
@@ -135,7 +135,7 @@ class Reader:
                     if index == len(spans) - 1:
                         os.pread(volume.fd, 1, stop - 1)
             finally:
-                self._directory.unpin(volume)
+                self._storage.unpin(volume)
 
     def fill_unverified(self, part: Part) -> None:
         """Read the first bytes of a record in a thread, for a caller to verify. Raises Damaged, Unavailable."""
@@ -147,23 +147,23 @@ class Reader:
         """The volume of a record, and the offset of its data."""
         key, place, room = part
         assert len(room) <= place.length
-        volume = self._directory.pin(place.volume)
+        volume = self._storage.pin(place.volume)
         if volume is None:
             raise Damaged(digest_in(key), found=f"volume {place.volume} is missing")
         try:
             yield volume, place.offset + record.header_bytes(place.length)
         finally:
-            self._directory.unpin(volume)
+            self._storage.unpin(volume)
 
     def forget_cached(self, place: Place) -> None:
         """Have the next read of a record come from the disk. Raises Unavailable if the file cannot be opened now."""
-        volume = self._directory.pin(place.volume)
+        volume = self._storage.pin(place.volume)
         if volume is None:
             return
         try:
             _forget_cached(volume, place)
         finally:
-            self._directory.unpin(volume)
+            self._storage.unpin(volume)
 
     def _read_once(self, volume: Volume, key: Key, place: Place, start: int, stop: int) -> tuple[RecordHeader, Bytes]:
         found = self._read(volume, key, place, start, stop, None, 0)
@@ -232,7 +232,7 @@ class Reader:
         if flags and error.errno in (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS):
             self.nowait = False
             return False
-        self._directory.report_fault(Message("blobs.reading-failed", what=record.described(key), error=str(error)))
+        self._storage.report_fault(Message("blobs.reading-failed", what=record.described(key), error=str(error)))
         raise Damaged(digest_in(key), found=str(error)) from error
 
 

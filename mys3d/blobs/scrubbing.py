@@ -15,7 +15,7 @@ import trio
 from mys3d import limits
 from mys3d.blobs.index import Place
 from mys3d.blobs.record import digest_in, is_shard, record_bytes
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.verify import END, Step, cursor_of, damaged_of, parse_cursor
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
@@ -29,18 +29,22 @@ class _At(NamedTuple):
     offset: int = 0
 
 
-async def verify(depots: Sequence[Depot], after: str, bytes_max: int) -> Verification:
+async def verify(directories: Sequence[BlobDirectory], after: str, bytes_max: int) -> Verification:
     """As `Blobs.verify`."""
     cursors = [parse_cursor(text) for text in after.split(_SEPARATOR)]
     reached = {name: _At(volume, offset) for name, volume, offset in cursors}
-    left = sorted((depot for depot in depots if depot.name >= cursors[0][0]), key=lambda depot: depot.id)
+    left = sorted(
+        (directory for directory in directories if directory.name >= cursors[0][0]), key=lambda directory: directory.id
+    )
     while left and left[0].offline is not None:
         del left[0]
     if not left:
         return Verification(None, 0, 0, ())
-    at = {depot: reached.get(depot.name, _At()) for depot in left}
+    at = {directory: reached.get(directory.name, _At()) for directory in left}
     first = left[0]
-    followers = [depot for depot in left[1:] if _has_shards_on_hard_disk(depot) and _has_shards_on_hard_disk(first)]
+    followers = [
+        directory for directory in left[1:] if _has_shards_on_hard_disk(directory) and _has_shards_on_hard_disk(first)
+    ]
     step = await _step(first, at[first], min(bytes_max, limits.scrub_shards_bytes_max) if followers else bytes_max)
     steps = {first: step}
     if step.next_offset is None:
@@ -49,36 +53,38 @@ async def verify(depots: Sequence[Depot], after: str, bytes_max: int) -> Verific
         at[first] = _At(step.next_volume, step.next_offset)
     digests = list(dict.fromkeys(map(digest_in, step.shards)))
 
-    async def follow(depot: Depot) -> None:
-        if (until := await _end_of_shards(depot, at[depot], digests)) is not None:
-            own = steps[depot] = await _step(depot, at[depot], limits.scrub_follow_factor * step.bytes_count, until)
-            if depot.offline is None:
-                at[depot] = until if own.next_offset is None else _At(own.next_volume, own.next_offset)
+    async def follow(directory: BlobDirectory) -> None:
+        if (until := await _end_of_shards(directory, at[directory], digests)) is not None:
+            own = steps[directory] = await _step(
+                directory, at[directory], limits.scrub_follow_factor * step.bytes_count, until
+            )
+            if directory.offline is None:
+                at[directory] = until if own.next_offset is None else _At(own.next_volume, own.next_offset)
 
     async with trio.open_nursery() as nursery:
-        for depot in followers if digests else ():
-            nursery.start_soon(follow, depot)
-    begun = (depot for index, depot in enumerate(at) if not index or any(at[depot]))
-    return _summed(_SEPARATOR.join(cursor_of(depot.id, *at[depot]) for depot in begun) or None, steps)
+        for directory in followers if digests else ():
+            nursery.start_soon(follow, directory)
+    begun = (directory for index, directory in enumerate(at) if not index or any(at[directory]))
+    return _summed(_SEPARATOR.join(cursor_of(directory.id, *at[directory]) for directory in begun) or None, steps)
 
 
-async def _step(depot: Depot, at: _At, bytes_max: int, until: tuple[int, int] = END) -> Step:
-    async with depot.long_read:
-        return await depot.reads.verify(*at, bytes_max, until)
+async def _step(directory: BlobDirectory, at: _At, bytes_max: int, until: tuple[int, int] = END) -> Step:
+    async with directory.long_read:
+        return await directory.reads.verify(*at, bytes_max, until)
 
 
-def _has_shards_on_hard_disk(depot: Depot) -> bool:
-    return depot.is_hard_disk and depot.offline is None and depot.index.has_shards
+def _has_shards_on_hard_disk(directory: BlobDirectory) -> bool:
+    return directory.is_hard_disk and directory.offline is None and directory.index.has_shards
 
 
-async def _end_of_shards(depot: Depot, at: _At, digests: Sequence[Digest]) -> _At | None:
+async def _end_of_shards(directory: BlobDirectory, at: _At, digests: Sequence[Digest]) -> _At | None:
     """Where most shards of these blobs end. None: the cursor is past them.
 
     Those that compaction or repair has put elsewhere are left out, or they would lead the cursor away from the others.
     """
     places: list[Place] = []
     with suppress(Unavailable):  # it does not follow, and is read in its own turn
-        places = sorted(place for _, place in await depot.lookups.shards_of(digests))
+        places = sorted(place for _, place in await directory.lookups.shards_of(digests))
     if not places or _At((middle := places[len(places) // 2]).volume, middle.offset) < at:
         return None
     reach = middle.offset + limits.scrub_shards_bytes_max
@@ -86,13 +92,13 @@ async def _end_of_shards(depot: Depot, at: _At, digests: Sequence[Digest]) -> _A
     return _At(last.volume, last.offset + record_bytes(last.length))
 
 
-def _summed(after: str | None, steps: dict[Depot, Step]) -> Verification:
+def _summed(after: str | None, steps: dict[BlobDirectory, Step]) -> Verification:
     every = sorted(steps.items(), key=lambda each: each[0].id)
     return Verification(
         after,
         sum(step.blobs_count for _, step in every),
         sum(step.bytes_count for _, step in every),
         tuple(blob for _, step in every for blob in damaged_of(step.bad)),
-        tuple(depot.shard_at(bad.key) for depot, step in every for bad in step.bad if is_shard(bad.key)),
-        tuple(depot.shard_at(key) for depot, step in every for key in step.shards),
+        tuple(directory.shard_at(bad.key) for directory, step in every for bad in step.bad if is_shard(bad.key)),
+        tuple(directory.shard_at(key) for directory, step in every for key in step.shards),
     )

@@ -14,14 +14,14 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import index_ranges, record
-from mys3d.blobs.depots import Depots
-from mys3d.blobs.directory import NewBlob
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
 from mys3d.blobs.joining import Joiner
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
-from mys3d.blobs.serving.depot import Depot, load_everywhere
+from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.serving.reads import Reads
+from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable, message_of
 from mys3d.messages import Message, clauses
@@ -33,16 +33,16 @@ from mys3d.ports import Bytes
 from mys3d.ports.shards import Placed, StoredShard
 
 T = TypeVar("T")
-_Record = tuple[Depot, Key]
+_Record = tuple[BlobDirectory, Key]
 
 
 class StoreShards:
     """The shards of a `BlobStore`."""
 
-    def __init__(self, depots: Depots, disks: StoreDisks) -> None:
-        self._depots: Final = depots
+    def __init__(self, directories: BlobDirectories, disks: StoreDisks) -> None:
+        self._directories: Final = directories
         self._disks: Final = disks
-        self._touches: Final = depots.shard_touches
+        self._touches: Final = directories.shard_touches
         self._joiner: Final = Joiner()
         self._busy: Final[dict[_Record, int]] = {}  # how many calls count on each
 
@@ -57,22 +57,24 @@ class StoreShards:
         wanted = {(serving[name], shard_key(s.digest, s.number)): s for name, s in shards if name in serving}
         with self._reserving(list(wanted)):
             held = await self._confirm(list(wanted), touch)
-            shares: dict[Depot, list[Job]] = {}
-            for (depot, key), shard in wanted.items():
-                if (depot, key) not in held:
-                    shares.setdefault(depot, []).append(Job(self._new(depot, key, shard, touch), [], running=[depot]))
+            shares: dict[BlobDirectory, list[Job]] = {}
+            for (directory, key), shard in wanted.items():
+                if (directory, key) not in held:
+                    shares.setdefault(directory, []).append(
+                        Job(self._new(directory, key, shard, touch), [], running=[directory])
+                    )
             refusals += await _write(shares)
-        lost = [depot.folder for depot, key in held if depot.lookups.find(key) is None]
+        lost = [directory.folder for directory, key in held if directory.lookups.find(key) is None]
         refusals += [Message("blobs.shard-lost", path=folder) for folder in lost]
-        refusals += [depot.offline for depot in shares if depot.offline is not None]
+        refusals += [directory.offline for directory in shares if directory.offline is not None]
         if refusals:
             raise Unavailable(clauses(refusals))
 
-    def _new(self, depot: Depot, key: Key, shard: Shard, touch: GcEpoch) -> NewBlob:
+    def _new(self, directory: BlobDirectory, key: Key, shard: Shard, touch: GcEpoch) -> NewBlob:
         """Its row keeps the touch of one that it replaces."""
-        if depot.is_writing(key):  # the row being written has the touch of another put
-            self._touches.touch(key + depot.id, touch)
-        before = depot.lookups.row_of(key)
+        if directory.is_writing(key):  # the row being written has the touch of another put
+            self._touches.touch(key + directory.id, touch)
+        before = directory.lookups.row_of(key)
         newest = touch if before is None else max(touch, before.touch)
         return NewBlob(shard.digest, (shard.data,), len(shard.data), newest, record.SHARD + shard.number, shard.pieces)
 
@@ -90,44 +92,50 @@ class StoreShards:
         """Return when looking up these shards needs no sleeping disk."""
         await trio.lowlevel.checkpoint()
         serving = self._serving()
-        for depot, key in filter(None, (_record_at(at, serving) for at in shards)):
-            await load_everywhere([depot], [key])
+        for directory, key in filter(None, (_record_at(at, serving) for at in shards)):
+            await load_everywhere([directory], [key])
 
     async def _confirm(self, records: Sequence[_Record], touch: GcEpoch) -> dict[_Record, Place]:
         """Return those that are held and verified, and touch them. The directories are read in parallel."""
-        shares: dict[Depot, list[Key]] = {}
-        for depot, key in records:
-            if depot.lookups.find(key) is not None:
-                shares.setdefault(depot, []).append(key)
+        shares: dict[BlobDirectory, list[Key]] = {}
+        for directory, key in records:
+            if directory.lookups.find(key) is not None:
+                shares.setdefault(directory, []).append(key)
         if not shares:
             return {}
         sound: list[_Record] = []
         async with trio.open_nursery() as nursery:
-            for depot, keys in shares.items():
-                nursery.start_soon(_verify, depot, keys, sound)
-        held = {(depot, key): place for depot, key in sound if (place := depot.lookups.find(key)) is not None}
-        for (depot, key), place in held.items():
-            if touch > place.touch or depot.is_writing(key):
-                self._touches.touch(key + depot.id, touch)
+            for directory, keys in shares.items():
+                nursery.start_soon(_verify, directory, keys, sound)
+        held = {
+            (directory, key): place for directory, key in sound if (place := directory.lookups.find(key)) is not None
+        }
+        for (directory, key), place in held.items():
+            if touch > place.touch or directory.is_writing(key):
+                self._touches.touch(key + directory.id, touch)
         return held
 
     async def read(self, digest: Digest, number: int, start: int, stop: int) -> Bytes | None:
-        return await self._read(digest, number, lambda depot, key, seconds: depot.reads.read(key, start, stop, seconds))
+        return await self._read(
+            digest, number, lambda directory, key, seconds: directory.reads.read(key, start, stop, seconds)
+        )
 
     async def read_whole(self, digest: Digest, number: int) -> Shard | None:
-        return await self._read(digest, number, lambda depot, key, seconds: depot.reads.read_shard(key, seconds))
+        return await self._read(
+            digest, number, lambda directory, key, seconds: directory.reads.read_shard(key, seconds)
+        )
 
     async def join(self, digest: Digest, room: memoryview) -> bool:
         """The disks are read in parallel, and nothing is read or hashed on the loop."""
         self._disks.requests_count += 1
         keys = data_shard_keys(digest)
-        await load_everywhere(self._depots.each, keys)
-        depots = [depot for depot in self._depots.each if not depot.is_stalled()]
-        records = (_first_record(depots, key) for key in keys)
+        await load_everywhere(self._directories.each, keys)
+        directories = [directory for directory in self._directories.each if not directory.is_stalled()]
+        records = (_first_record(directories, key) for key in keys)
         return await self._joiner.join(digest, room, list(filter(None, records)))
 
     async def _read(
-        self, digest: Digest, number: int, read: Callable[[Depot, Key, float], Awaitable[T | None]]
+        self, digest: Digest, number: int, read: Callable[[BlobDirectory, Key, float], Awaitable[T | None]]
     ) -> T | None:
         self._disks.requests_count += 1
         if not 0 <= number < limits.shard_numbers_count:
@@ -135,38 +143,42 @@ class StoreShards:
         key = shard_key(digest, number)
         damaged: Damaged | None = None
         refusal: Unavailable | None = None
-        await load_everywhere(self._depots.each, [key])
-        for depot, seconds in self._attempts(key):
+        await load_everywhere(self._directories.each, [key])
+        for directory, seconds in self._attempts(key):
             try:
-                if (found := await read(depot, key, seconds)) is not None:
+                if (found := await read(directory, key, seconds)) is not None:
                     return found
             except Damaged as error:
                 damaged = error
             except IndexLost as error:
-                depot.monitor.report_index(error)
+                directory.monitor.report_index(error)
             except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
                 refusal = error
-        if refusal is not None and any(depot.lookups.find(key) is not None for depot in self._depots.each):
+        if refusal is not None and any(directory.lookups.find(key) is not None for directory in self._directories.each):
             raise refusal
         if damaged is not None:
             raise damaged
         return None
 
-    def _attempts(self, key: Key) -> list[tuple[Depot, float]]:
+    def _attempts(self, key: Key) -> list[tuple[BlobDirectory, float]]:
         """Where to read, and for how long. Of several holders, each gets a short turn first."""
-        answering = (depot for depot in self._depots.each if depot.offline is None or not depot.lookups.may_wait([key]))
-        holders = [depot for depot in answering if depot.lookups.row_of(key) is not None]
-        holders.sort(key=lambda depot: (depot.offline is not None, depot.is_stalled()))
-        short = [(depot, limits.disk_stalled_seconds) for depot in holders] if len(holders) > 1 else []
-        return short + [(depot, depot.threads.patience_seconds()) for depot in holders]
+        answering = (
+            directory
+            for directory in self._directories.each
+            if directory.offline is None or not directory.lookups.may_wait([key])
+        )
+        holders = [directory for directory in answering if directory.lookups.row_of(key) is not None]
+        holders.sort(key=lambda directory: (directory.offline is not None, directory.is_stalled()))
+        short = [(directory, limits.disk_stalled_seconds) for directory in holders] if len(holders) > 1 else []
+        return short + [(directory, directory.threads.patience_seconds()) for directory in holders]
 
     async def find(self, digests: Sequence[Digest], *, examines: bool = False) -> tuple[FoundShard, ...]:
         await trio.lowlevel.checkpoint()
         found: list[FoundShard] = []
-        for depot in self._depots.each:
-            for key, place in await depot.lookups.shards_of(digests):
-                if (state := await _state_of(depot, key, place, examines=examines)) is not None:
-                    found.append(FoundShard(depot.shard_at(key), state, str(depot.folder)))
+        for directory in self._directories.each:
+            for key, place in await directory.lookups.shards_of(digests):
+                if (state := await _state_of(directory, key, place, examines=examines)) is not None:
+                    found.append(FoundShard(directory.shard_at(key), state, str(directory.folder)))
         order = {digest: position for position, digest in enumerate(digests)}
         return tuple(sorted(found, key=lambda each: (order[each.at.digest], each.at.number, each.at.directory)))
 
@@ -174,28 +186,30 @@ class StoreShards:
         """A directory that is out of service and cannot be read is left out: it serves nothing."""
         await trio.lowlevel.checkpoint()
         records = []
-        for depot in self._depots.each:
+        for directory in self._directories.each:
             try:
-                for key, _ in await depot.lookups.shards_of([digest]):
-                    if (found := await depot.reads.fingerprint(key, depot.threads.patience_seconds())) is not None:
-                        records.append(Fingerprinted(depot.shard_at(key), found[1]))
+                for key, _ in await directory.lookups.shards_of([digest]):
+                    if (
+                        found := await directory.reads.fingerprint(key, directory.threads.patience_seconds())
+                    ) is not None:
+                        records.append(Fingerprinted(directory.shard_at(key), found[1]))
             except IndexLost as error:
-                depot.monitor.report_index(error)
+                directory.monitor.report_index(error)
                 raise
             except Unavailable:
-                if depot.offline is None:
+                if directory.offline is None:
                     raise
         return tuple(records)
 
     async def quarantine(self, wrong: Fingerprinted) -> None:
         await trio.lowlevel.checkpoint()
-        if (found := _record_at(wrong.at, {depot.name: depot for depot in self._depots.each})) is None:
+        if (found := _record_at(wrong.at, {directory.name: directory for directory in self._directories.each})) is None:
             return
-        depot, key = found
+        directory, key = found
         try:
-            await depot.quarantine_wrong(key, wrong.fingerprint, depot.threads.patience_seconds())
+            await directory.quarantine_wrong(key, wrong.fingerprint, directory.threads.patience_seconds())
         except IndexLost as error:
-            depot.monitor.report_index(error)
+            directory.monitor.report_index(error)
             raise
 
     def holds(self, at: ShardAt) -> bool:
@@ -210,43 +224,45 @@ class StoreShards:
 
     def _records(self, rows_of: Callable[[Index], list[tuple[Key, Place]]]) -> list[StoredShard]:
         found: list[StoredShard] = []
-        for depot in self._depots.each:
+        for directory in self._directories.each:
             try:
-                rows = rows_of(depot.index) if depot.offline is None else []
+                rows = rows_of(directory.index) if directory.offline is None else []
             except IndexLost as error:
-                depot.monitor.report_index(error)
+                directory.monitor.report_index(error)
                 continue
-            found += [StoredShard(depot.shard_at(key), row.length, not row.flags & QUARANTINED) for key, row in rows]
+            found += [
+                StoredShard(directory.shard_at(key), row.length, not row.flags & QUARANTINED) for key, row in rows
+            ]
         return sorted(found, key=lambda each: (each.at.digest, each.at.number, each.at.directory))
 
     def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
         found = _record_at(at, self._serving())
         if found is None or found in self._busy:
             return False
-        depot, key = found
-        if depot.is_writing(key) or depot.lookups.row_of(key) is None or self.touched(at) > touch_max:
+        directory, key = found
+        if directory.is_writing(key) or directory.lookups.row_of(key) is None or self.touched(at) > touch_max:
             return False
         if not self._touches.remembers(GcEpoch(touch_max + 1)):  # the caller's registry lags behind others
             return False
-        return depot.forget(key)
+        return directory.forget(key)
 
     def touched(self, at: ShardAt) -> GcEpoch:
         found = _record_at(at, self._serving())
         if found is None:
             return GcEpoch(0)
-        depot, key = found
-        place = depot.lookups.row_of(key)
-        return max(GcEpoch(0 if place is None else place.touch), self._touches.epoch_of(key + depot.id))
+        directory, key = found
+        place = directory.lookups.row_of(key)
+        return max(GcEpoch(0 if place is None else place.touch), self._touches.epoch_of(key + directory.id))
 
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
-        self._depots.on_shard_losses.append(listener)
+        self._directories.on_shard_losses.append(listener)
 
-    def _serving(self) -> dict[DirectoryId, Depot]:
-        return {depot.name: depot for depot in self._depots.each if depot.offline is None}
+    def _serving(self) -> dict[DirectoryId, BlobDirectory]:
+        return {directory.name: directory for directory in self._directories.each if directory.offline is None}
 
     def _note_request(self, touch: GcEpoch) -> None:
         self._disks.requests_count += 1
-        self._depots.newest_touch = max(self._depots.newest_touch, touch)
+        self._directories.newest_touch = max(self._directories.newest_touch, touch)
 
     @contextmanager
     def _reserving(self, records: Sequence[_Record]) -> Iterator[None]:
@@ -270,40 +286,46 @@ def _check(shard: Shard) -> None:
         raise Unavailable(f"expected a shard of more than 64 KiB with a digest for each piece, found {found}")
 
 
-def _record_at(at: ShardAt, serving: dict[DirectoryId, Depot]) -> _Record | None:
+def _record_at(at: ShardAt, serving: dict[DirectoryId, BlobDirectory]) -> _Record | None:
     """None: no such record can be held here."""
     if at.directory not in serving or len(at.digest) != DIGEST_BYTES or not 0 <= at.number < limits.shard_numbers_count:
         return None
     return serving[at.directory], shard_key(at.digest, at.number)
 
 
-def _first_record(depots: Sequence[Depot], key: Key) -> tuple[Reads, Place] | None:
-    return next(((depot.reads, place) for depot in depots if (place := depot.lookups.find(key)) is not None), None)
+def _first_record(directories: Sequence[BlobDirectory], key: Key) -> tuple[Reads, Place] | None:
+    return next(
+        ((directory.reads, place) for directory in directories if (place := directory.lookups.find(key)) is not None),
+        None,
+    )
 
 
-async def _verify(depot: Depot, keys: Sequence[Key], sound: list[_Record]) -> None:
+async def _verify(directory: BlobDirectory, keys: Sequence[Key], sound: list[_Record]) -> None:
     for key in keys:
         await trio.lowlevel.checkpoint()  # cached shards are verified without yielding
-        if not depot.threads.is_hung() and await depot.reads.is_sound(key, depot.threads.patience_seconds()):
-            sound.append((depot, key))
+        if not directory.threads.is_hung() and await directory.reads.is_sound(
+            key, directory.threads.patience_seconds()
+        ):
+            sound.append((directory, key))
 
 
-async def _write(shares: dict[Depot, list[Job]]) -> list[Message]:
+async def _write(shares: dict[BlobDirectory, list[Job]]) -> list[Message]:
     """Write to all directories at once. Return why some have not taken their shards."""
     writes, refusals = Writes(), list[Message]()
     try:
-        for depot, jobs in shares.items():
+        for directory, jobs in shares.items():
             size = sum(record.record_bytes(job.blob.length) for job in jobs)
-            if depot.threads.is_hung():
-                refusals.append(_no_answer(depot))
-            elif not depot.has_room(size, len(shares)):
-                refusals.append(depot.offline or Message("blobs.full", path=depot.folder))
+            if directory.threads.is_hung():
+                refusals.append(_no_answer(directory))
+            elif not directory.has_room(size, len(shares)):
+                refusals.append(directory.offline or Message("blobs.full", path=directory.folder))
             else:
-                writes.begin(depot, jobs)
+                writes.begin(directory, jobs)
                 continue
             jobs[0].running.clear()
         while any(
-            jobs[0].running and depot.offline is None and not depot.threads.is_hung() for depot, jobs in shares.items()
+            jobs[0].running and directory.offline is None and not directory.threads.is_hung()
+            for directory, jobs in shares.items()
         ):
             with trio.move_on_after(limits.disk_stalled_look_seconds):
                 await writes.ended.park()
@@ -313,27 +335,27 @@ async def _write(shares: dict[Depot, list[Job]]) -> list[Message]:
     for error in writes.errors:
         if not isinstance(error, Unavailable):
             raise error
-    silent = [_no_answer(depot) for depot, jobs in shares.items() if jobs[0].running]
+    silent = [_no_answer(directory) for directory, jobs in shares.items() if jobs[0].running]
     return [*refusals, *map(message_of, writes.errors), *silent]
 
 
-def _no_answer(depot: Depot) -> Message:
-    return depot.offline or Message("blobs.not-responding", path=depot.folder)
+def _no_answer(directory: BlobDirectory) -> Message:
+    return directory.offline or Message("blobs.not-responding", path=directory.folder)
 
 
-async def _state_of(depot: Depot, key: Key, place: Place, *, examines: bool) -> CopyState | None:
+async def _state_of(directory: BlobDirectory, key: Key, place: Place, *, examines: bool) -> CopyState | None:
     """None: the record was forgotten meanwhile."""
     if place.flags & QUARANTINED:
         return CopyState.DAMAGED
     try:
-        is_held = not examines or await depot.reads.examine(key, depot.threads.patience_seconds())
+        is_held = not examines or await directory.reads.examine(key, directory.threads.patience_seconds())
     except Damaged:
         return CopyState.DAMAGED
     except IndexLost as error:
-        depot.monitor.report_index(error)
+        directory.monitor.report_index(error)
         return CopyState.UNREADABLE
     except Unavailable:
         return CopyState.UNREADABLE
-    if depot.offline is not None:
+    if directory.offline is not None:
         return CopyState.UNREADABLE
     return CopyState.GOOD if is_held else None

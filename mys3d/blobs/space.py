@@ -1,4 +1,4 @@
-"""How full a disk may get.        Floor: blobs (pure but for one statvfs). Called by: blobs.directory.
+"""How full a disk may get.        Floor: blobs (pure but for one statvfs). Called by: blobs.storage.
 
 Law: no blob is written when less than the reserve is free, so the journal, the registry and deletes always have space.
 Writing continues as soon as there is space again. Compaction alone may use the reserve, down to a floor: the part above

@@ -17,8 +17,7 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import compaction, scrubbing
-from mys3d.blobs.depots import Depots, Hardware, Owner
-from mys3d.blobs.directory import NewBlob
+from mys3d.blobs.directories import BlobDirectories, Hardware, Owner
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.drives import disk_of_directory
 from mys3d.blobs.index import IndexLost
@@ -26,9 +25,10 @@ from mys3d.blobs.locations import Locations
 from mys3d.blobs.maintenance import Maintenance
 from mys3d.blobs.order import StoreOrder
 from mys3d.blobs.record import Key
-from mys3d.blobs.serving.depot import Depot, load_everywhere
+from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.shards import StoreShards
 from mys3d.blobs.space import Space, measure
+from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.tiers import Tiers
 from mys3d.blobs.volume import DiskCalls
 from mys3d.blobs.writer import Job, Writer
@@ -86,7 +86,7 @@ class BlobStore:
         hardware = Hardware(
             calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0),
             space,
-            disk_of or (lambda path: disk_of_directory(path, local, is_new_node=self._depots.is_new_node())),
+            disk_of or (lambda path: disk_of_directory(path, local, is_new_node=self._directories.is_new_node())),
             other_node_at,
             monotonic,
             volumes_open_max,
@@ -96,21 +96,25 @@ class BlobStore:
         )
         self._folders, self._roster, self._data = tuple(folders), roster, data
         self._keeps_left_out = keeps_left_out
-        self._depots = Depots(cluster_id, hardware, copies_count, mirrors_count, owner, spindles or Spindles())
-        self._touches = self._depots.touches
-        self._writer = Writer(self._depots)
-        self.disks = StoreDisks(self._depots, self._writer)
-        self.shards = StoreShards(self._depots, self.disks)
-        self.order = StoreOrder(self._depots, self.disks, self._likely)
-        self.tiers = Tiers(self._depots)
+        self._directories = BlobDirectories(
+            cluster_id, hardware, copies_count, mirrors_count, owner, spindles or Spindles()
+        )
+        self._touches = self._directories.touches
+        self._writer = Writer(self._directories)
+        self.disks = StoreDisks(self._directories, self._writer)
+        self.shards = StoreShards(self._directories, self.disks)
+        self.order = StoreOrder(self._directories, self.disks, self._likely)
+        self.tiers = Tiers(self._directories)
         self.is_quiet: Callable[[], bool] = lambda: False  # True: the disks are looked after less often
-        self._maintenance = Maintenance(self._depots, self.disks, self.tiers, lambda: self.is_quiet())  # it is replaced
-        self.locations = Locations(self._depots, self.disks, self._likely)
+        self._maintenance = Maintenance(
+            self._directories, self.disks, self.tiers, lambda: self.is_quiet()
+        )  # it is replaced
+        self.locations = Locations(self._directories, self.disks, self._likely)
 
     @property
-    def depots(self) -> list[Depot]:
+    def directories(self) -> list[BlobDirectory]:
         """The open directories, in service or not."""
-        return self._depots.each
+        return self._directories.each
 
     async def __aenter__(self) -> Self:
         """Open and recover. A directory that was used before and is missing now is out of service.
@@ -118,16 +122,16 @@ class BlobStore:
         Raises Unavailable if a directory is in use by another process, or is new and foreign or unusable.
         """
         try:
-            await self._depots.open(self._folders, self._roster, self._data, keeps_left_out=self._keeps_left_out)
+            await self._directories.open(self._folders, self._roster, self._data, keeps_left_out=self._keeps_left_out)
         except BaseException:
-            await self._depots.close()
+            await self._directories.close()
             raise
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        await self._depots.close()
+        await self._directories.close()
 
     async def run(self, *, task_status: trio.TaskStatus[Self] = trio.TASK_STATUS_IGNORED) -> None:
         """Stay open until cancelled."""
@@ -156,7 +160,7 @@ class BlobStore:
         digests = [digest for digest, _ in blobs]
         await self.load_rows(digests)
         with self._writer.requesting(digests):
-            known = {digest for depot in self.depots for digest in depot.lookups.held_among(digests)}
+            known = {digest for directory in self.directories for digest in directory.lookups.held_among(digests)}
             jobs = []
             for digest, data in blobs:
                 done = await self._verified(digest, touch, 1) if digest in known else []
@@ -192,9 +196,9 @@ class BlobStore:
 
     def _note_request(self, touch: GcEpoch) -> None:
         self.disks.requests_count += 1
-        self._depots.newest_touch = max(self._depots.newest_touch, touch)
+        self._directories.newest_touch = max(self._directories.newest_touch, touch)
 
-    async def _verified(self, digest: Digest, touch: GcEpoch, disks_min: int) -> list[Depot]:
+    async def _verified(self, digest: Digest, touch: GcEpoch, disks_min: int) -> list[BlobDirectory]:
         """Return the copies that a write can count on, and remember that it needs them."""
         places = self._writer.places(digest)
         if not places:
@@ -209,16 +213,16 @@ class BlobStore:
         self.disks.requests_count += 1
         damaged: Damaged | None = None
         refusal: Unavailable | None = None
-        depots = self._depots.each
-        for depot, seconds in [(depots[0], math.inf)] if len(depots) == 1 else self._attempts(digest):
+        directories = self._directories.each
+        for directory, seconds in [(directories[0], math.inf)] if len(directories) == 1 else self._attempts(digest):
             try:
-                await depot.lookups.load([digest], seconds)
-                data = await depot.reads.read(digest, start, stop, seconds)
+                await directory.lookups.load([digest], seconds)
+                data = await directory.reads.read(digest, start, stop, seconds)
             except Damaged as error:
                 damaged = error
                 continue
             except IndexLost as error:
-                depot.monitor.report_index(error)
+                directory.monitor.report_index(error)
                 continue
             except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
                 refusal = error
@@ -231,17 +235,19 @@ class BlobStore:
             raise damaged
         return None
 
-    def _attempts(self, digest: Digest) -> Iterator[tuple[Depot, float]]:
+    def _attempts(self, digest: Digest) -> Iterator[tuple[BlobDirectory, float]]:
         """Where to read, and for how long. The holders come once more: one was slow, or has got the blob since."""
         patience = self._writer.patience_seconds()
-        for depot in self._likely(digest):
-            yield depot, patience
-        serving = [depot for depot in self.depots if depot.offline is None]
+        for directory in self._likely(digest):
+            yield directory, patience
+        serving = [directory for directory in self.directories if directory.offline is None]
         holders = [
-            depot for depot in serving if depot.lookups.may_wait([digest]) or depot.lookups.find(digest) is not None
+            directory
+            for directory in serving
+            if directory.lookups.may_wait([digest]) or directory.lookups.find(digest) is not None
         ]
-        for depot in sorted(holders, key=lambda depot: depot.threads.stalled_seconds()):
-            yield depot, math.inf
+        for directory in sorted(holders, key=lambda directory: directory.threads.stalled_seconds()):
+            yield directory, math.inf
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
         if digest in self._writer.busy or self._writer.is_writing(digest) or self.touched(digest) > touch_max:
@@ -249,81 +255,85 @@ class BlobStore:
         if not self._touches.remembers(GcEpoch(touch_max + 1)):  # the caller's registry lags behind others
             return False
         self._writer.note_change([digest])
-        forgotten = [depot.forget(digest) for depot in self.depots]
+        forgotten = [directory.forget(digest) for directory in self.directories]
         return any(forgotten)
 
     async def verify(self, after: str, bytes_max: int) -> Verification:
         await trio.lowlevel.checkpoint()
-        return await scrubbing.verify(self.depots, after, bytes_max)
+        return await scrubbing.verify(self.directories, after, bytes_max)
 
     async def examine(self, digest: Digest) -> Copy:
         """Examines every copy. One good copy is enough: the others are made again from it."""
         good, bad = list[str](), [Copy(CopyState.MISSING)]
-        for depot in self._likely(digest):
-            folder = str(depot.folder)
+        for directory in self._likely(digest):
+            folder = str(directory.folder)
             try:
-                await depot.lookups.load([digest])
-                if await depot.reads.examine(digest):
+                await directory.lookups.load([digest])
+                if await directory.reads.examine(digest):
                     good.append(folder)
             except Damaged:
                 bad.append(Copy(CopyState.DAMAGED, folder))
             except IndexLost as error:
-                depot.monitor.report_index(error)
+                directory.monitor.report_index(error)
             except Unavailable:
                 bad.append(Copy(CopyState.UNREADABLE, folder))
         return Copy(CopyState.GOOD, good[0], further_directories=tuple(good[1:])) if good else bad[-1]
 
     def damaged_count(self) -> int:
-        return self._depots.damaged_count
+        return self._directories.damaged_count
 
     def subscribe_losses(self, listener: Callable[[], None]) -> None:
-        self._depots.on_losses.append(listener)
+        self._directories.on_losses.append(listener)
 
     def subscribe_writes(self, listener: Callable[[Digest | None], None]) -> None:
-        self._depots.on_writes.append(listener)
+        self._directories.on_writes.append(listener)
 
     async def missing(self, blobs: Sequence[BlobRef]) -> list[BlobRef]:
         await trio.lowlevel.checkpoint()
         if not blobs:
             return []
         held = set()
-        for depot in self.depots:
-            held |= await depot.lookups.held_of(blobs[0].digest, blobs[-1].digest)
+        for directory in self.directories:
+            held |= await directory.lookups.held_of(blobs[0].digest, blobs[-1].digest)
         return [blob for blob in blobs if blob.digest not in held]
 
     def holds(self, digest: Digest) -> bool:
-        return any(depot.lookups.find(digest) is not None for depot in self.depots)
+        return any(directory.lookups.find(digest) is not None for directory in self.directories)
 
     async def look_up(self, digest: Digest) -> bool:
         """It asks the directories in the order of a read, so it waits for no other disks than that would."""
-        for depot in self._likely(digest):
-            await load_everywhere([depot], [digest])
-            if depot.lookups.find(digest) is not None:
+        for directory in self._likely(digest):
+            await load_everywhere([directory], [digest])
+            if directory.lookups.find(digest) is not None:
                 return True
         return False
 
     def lookups_may_wait(self, keys: Sequence[Key]) -> bool:
-        return any(depot.lookups.may_wait(keys) for depot in self.depots)
+        return any(directory.lookups.may_wait(keys) for directory in self.directories)
 
     async def load_rows(self, keys: Sequence[Key]) -> None:
         """Return when looking up these records needs no sleeping disk."""
-        await load_everywhere(self.depots, keys)
+        await load_everywhere(self.directories, keys)
 
     def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[BlobRef]:
-        found = {blob.digest: blob for depot in self.depots for blob in depot.lookups.stored(partition, first, last)}
+        found = {
+            blob.digest: blob
+            for directory in self.directories
+            for blob in directory.lookups.stored(partition, first, last)
+        }
         return [found[digest] for digest in sorted(found)]
 
     def touched(self, digest: Digest) -> GcEpoch:
         """The newest GC epoch in which a write needed a held blob. 0: unknown."""
-        places = [place for depot in self.depots if (place := depot.lookups.find(digest)) is not None]
+        places = [place for directory in self.directories if (place := directory.lookups.find(digest)) is not None]
         return max([self._touches.epoch_of(digest), *(GcEpoch(place.touch) for place in places)])
 
     def usage(self) -> DiskUsage:
-        return self._depots.usage()
+        return self._directories.usage()
 
-    def _likely(self, digest: Digest) -> list[Depot]:
+    def _likely(self, digest: Digest) -> list[BlobDirectory]:
         """The directories in which to look for a blob: as a put chooses them, then stalled and offline ones."""
-        if len(self.depots) == 1:
-            return self.depots
-        order = sorted(self._depots.lineup().order(digest), key=Depot.is_stalled)
-        return order + [depot for depot in self.depots if depot not in order]
+        if len(self.directories) == 1:
+            return self.directories
+        order = sorted(self._directories.lineup().order(digest), key=BlobDirectory.is_stalled)
+        return order + [directory for directory in self.directories if directory not in order]

@@ -10,11 +10,11 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import index_ranges, record
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.record import Key, RecordHeader
 from mys3d.blobs.scan import headers
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
 from mys3d.model.body import BlobRef
@@ -63,40 +63,40 @@ def parse_cursor(text: str) -> tuple[str, int, int]:
 
 
 def verify_step(
-    directory: Directory, reader: Reader, volume: int, offset: int, bytes_max: int, until: tuple[int, int] = END
+    storage: VolumeStorage, reader: Reader, volume: int, offset: int, bytes_max: int, until: tuple[int, int] = END
 ) -> Step:
     """Verify the blobs that begin from `offset` of `volume` on, and before the volume and offset in `until`.
 
     Waits for the disk, so it runs in a thread. Raises Unavailable.
     """
-    step, position = Step(), directory.index.position
-    for number in directory.volume_numbers():
+    step, position = Step(), storage.index.position
+    for number in storage.volume_numbers():
         if number < volume:
             continue
-        if step.bytes_count >= bytes_max or directory.offline is not None or number > until[0]:
+        if step.bytes_count >= bytes_max or storage.offline is not None or number > until[0]:
             step.next_volume, step.next_offset = number, 0
             return step
         start = max(offset if number == volume else 0, record.RECORDS_START)
-        stopped = _verify_volume(directory, reader, (number, start), until, bytes_max, step)
+        stopped = _verify_volume(storage, reader, (number, start), until, bytes_max, step)
         if stopped is not None:
             step.next_volume, step.next_offset = number, stopped
             return step
-    if step.has_met_moved and directory.index.position != position:  # the record may be behind the end that it saw
+    if step.has_met_moved and storage.index.position != position:  # the record may be behind the end that it saw
         step.next_volume, step.next_offset = max((volume, offset), (position.volume, position.offset))
     return step
 
 
 def _verify_volume(
-    directory: Directory, reader: Reader, at: tuple[int, int], until: tuple[int, int], bytes_max: int, step: Step
+    storage: VolumeStorage, reader: Reader, at: tuple[int, int], until: tuple[int, int], bytes_max: int, step: Step
 ) -> int | None:
     """Verify the indexed blobs of one volume. Return the offset where it stopped; None: at the end."""
     number, start = at
-    is_sealed = number < directory.index.position.volume
-    target = directory.pin(number)
+    is_sealed = number < storage.index.position.volume
+    target = storage.pin(number)
     if target is None:
         step.has_met_moved = True
-        if directory.index.use_of(number).held_bytes:  # it was not compacted: its file has vanished
-            _verify_indexed(directory, reader, number, [(0, limits.volume_bytes_max)], step)
+        if storage.index.use_of(number).held_bytes:  # it was not compacted: its file has vanished
+            _verify_indexed(storage, reader, number, [(0, limits.volume_bytes_max)], step)
         return None
     try:
         gaps: list[tuple[int, int]] = []
@@ -108,35 +108,35 @@ def _verify_volume(
         for seen_count, header in enumerate(headers(target, start, end)):
             if header.offset > expected:
                 gaps.append((expected, header.offset))
-            if directory.offline is not None:
+            if storage.offline is not None:
                 return header.offset
             is_enough = step.bytes_count >= bytes_max and not _is_next_shard(header, step)
             if is_enough or seen_count >= limits.headers_step_max or (number, header.offset) >= until:
                 stopped, expected = header.offset, end
                 break
             expected = header.offset + record.record_bytes(header.length)
-            if (live := live_record(directory, number, header)) is not None:
+            if (live := live_record(storage, number, header)) is not None:
                 _verify_blob(reader, *live, step)
-            elif header.key is not None and directory.index.find(header.key) is not None:
+            elif header.key is not None and storage.index.find(header.key) is not None:
                 step.has_met_moved = True
         if expected < end:
             gaps.append((expected, end))
-        _verify_indexed(directory, reader, number, gaps, step)
+        _verify_indexed(storage, reader, number, gaps, step)
         read_bytes = earlier_bytes + step.bytes_count - began_bytes
-        if stopped is None and is_sealed and read_bytes < directory.index.use_of(number).held_bytes:
-            _verify_indexed(directory, reader, number, [(end, limits.volume_bytes_max)], step)  # the file may be cut
+        if stopped is None and is_sealed and read_bytes < storage.index.use_of(number).held_bytes:
+            _verify_indexed(storage, reader, number, [(end, limits.volume_bytes_max)], step)  # the file may be cut
         reader.scrubbed, reader.scrubbed_bytes = (number, stopped, end), read_bytes
         return stopped
     finally:
-        directory.unpin(target)
+        storage.unpin(target)
 
 
 def _verify_indexed(
-    directory: Directory, reader: Reader, number: int, gaps: Sequence[tuple[int, int]], step: Step
+    storage: VolumeStorage, reader: Reader, number: int, gaps: Sequence[tuple[int, int]], step: Step
 ) -> None:
     """Verify what the index expects in ranges of a volume that have no readable header."""
-    for key, place in sorted(index_ranges.within(directory.index, number, gaps), key=lambda each: each[1]):
-        if directory.offline is not None:
+    for key, place in sorted(index_ranges.within(storage.index, number, gaps), key=lambda each: each[1]):
+        if storage.offline is not None:
             break
         _verify_blob(reader, key, place, step)
 
@@ -157,9 +157,9 @@ def _is_next_shard(header: RecordHeader, step: Step) -> bool:
     return header.flags != record.BLOB and bool(step.shards) and record.digest_in(step.shards[-1]) == header.digest
 
 
-def live_record(directory: Directory, number: int, header: RecordHeader) -> tuple[Key, Place] | None:
+def live_record(storage: VolumeStorage, number: int, header: RecordHeader) -> tuple[Key, Place] | None:
     """The row that holds this record of volume `number`. None: the record is dead, quarantined, or of a later kind."""
-    if (key := header.key) is None or (place := directory.index.find(key)) is None:
+    if (key := header.key) is None or (place := storage.index.find(key)) is None:
         return None
     return (key, place) if (place.volume, place.offset) == (number, header.offset) else None
 

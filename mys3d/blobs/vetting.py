@@ -12,10 +12,10 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import identity
-from mys3d.blobs.depots import Depots
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.roster import BLOBS, is_same_place
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.volume import list_volumes
 from mys3d.disks import devices
 from mys3d.errors import Reason, Rejected
@@ -31,7 +31,7 @@ _HARMLESS: Final = ("lost+found", "mirror", identity.FILE + ".new", identity.STA
 _NAMED_MAX: Final = 3  # entries in a message
 
 
-def vet(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
+def vet(directories: BlobDirectories, given: Path, replaced: Path | None) -> NewDisk:
     """Waits for the disk. Raises Rejected, OSError.
 
     A doubt comes before missing permissions: no one should be told to hand over an empty mount point.
@@ -39,7 +39,7 @@ def vet(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
     disk = given.parent if given == replaced and given.name == BLOBS else given
     if os.path.isdir(disk) and not os.access(disk, os.R_OK | os.X_OK):
         raise _refusal(modes.why_unwritable(disk))
-    new = _examine(depots, given, replaced)
+    new = _examine(directories, given, replaced)
     if not new.doubts:
         refuse_unwritable(Path(new.path))
     return new
@@ -53,44 +53,44 @@ def refuse_unwritable(folder: Path) -> None:
         raise _refusal(modes.why_unwritable(folder.parent if is_alone else folder))
 
 
-def _examine(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
-    folder = _folder_at(depots, given, replaced)
-    _refuse_overlap(depots, folder, replaced)
-    disk, space = depots.hardware.disk_of(folder), depots.world.space(nearest_existing(folder))
-    room_bytes, disk_class = max(0, space.disk_room_bytes), depots.hardware.class_of(folder)
+def _examine(directories: BlobDirectories, given: Path, replaced: Path | None) -> NewDisk:
+    folder = _folder_at(directories, given, replaced)
+    _refuse_overlap(directories, folder, replaced)
+    disk, space = directories.hardware.disk_of(folder), directories.world.space(nearest_existing(folder))
+    room_bytes, disk_class = max(0, space.disk_room_bytes), directories.hardware.class_of(folder)
     new = NewDisk(str(folder), disk, space.device, space.size_bytes, room_bytes, disk_class=disk_class)
-    found = _directory_in(depots, folder, replaced)
-    if found is not None and (depots.roster.path_of(found) is not None or depots.roster.was_removed(found)):
-        is_back = replaced is not None and depots.roster.id_at(replaced) == found
+    found = _directory_in(directories, folder, replaced)
+    if found is not None and (directories.roster.path_of(found) is not None or directories.roster.was_removed(found)):
+        is_back = replaced is not None and directories.roster.id_at(replaced) == found
         return replace(new, is_back=is_back)
     if found is None:
         _refuse_content(folder)
-        if folder != replaced and depots.roster.removed_at(folder) is None:
+        if folder != replaced and directories.roster.removed_at(folder) is None:
             _refuse_content(given, BLOBS)
     if space.disk_room_bytes < record_bytes(limits.blob_bytes_max):
         raise Rejected(Reason.STILL_NEEDED, Message("disks.too-small", path=folder, bytes=space.free_bytes))
-    doubts = _doubts_of_disk(depots, folder, disk, replaced)
+    doubts = _doubts_of_disk(directories, folder, disk, replaced)
     if found is not None and list_volumes(folder):
         doubts.append(Message("disks.unknown-blobs", path=folder))
     return replace(new, doubts=tuple(doubts))
 
 
-def _folder_at(depots: Depots, given: Path, replaced: Path | None) -> Path:
+def _folder_at(directories: BlobDirectories, given: Path, replaced: Path | None) -> Path:
     """Follow the custom of the other directories, so that the same path can be configured later."""
     if replaced is not None and is_same_place(given, replaced):
         return replaced
-    if (removed := depots.roster.removed_at(given)) is not None:
+    if (removed := directories.roster.removed_at(given)) is not None:
         return removed
-    is_inside = given.name != BLOBS and all(path.name == BLOBS for path in depots.folders)
+    is_inside = given.name != BLOBS and all(path.name == BLOBS for path in directories.folders)
     return given / BLOBS if is_inside and not identity.is_there(given) else given
 
 
-def _refuse_overlap(depots: Depots, folder: Path, replaced: Path | None) -> None:
+def _refuse_overlap(directories: BlobDirectories, folder: Path, replaced: Path | None) -> None:
     real = Path(os.path.realpath(folder))
-    for path in depots.folders:
+    for path in directories.folders:
         other = Path(os.path.realpath(path))
         if path == folder == replaced:
-            if any(depot.folder == path and depot.offline is None for depot in depots.each):
+            if any(directory.folder == path and directory.offline is None for directory in directories.each):
                 raise _refusal(Message("disks.directory-in-service", path=path))
         elif is_same_place(path, folder):
             raise _refusal(Message("disks.already-a-directory", path=path))
@@ -98,7 +98,7 @@ def _refuse_overlap(depots: Depots, folder: Path, replaced: Path | None) -> None
             raise _refusal(Message("disks.nested", path=folder, other=path))
 
 
-def _directory_in(depots: Depots, folder: Path, replaced: Path | None) -> bytes | None:
+def _directory_in(directories: BlobDirectories, folder: Path, replaced: Path | None) -> bytes | None:
     """The id of the directory of this cluster that is there. None: there is no identity."""
     if not identity.is_there(folder):
         return None
@@ -107,18 +107,18 @@ def _directory_in(depots: Depots, folder: Path, replaced: Path | None) -> bytes 
         if list_volumes(folder):
             raise _refusal(Message("disks.damaged-identity-with-data", path=folder / identity.FILE))
         raise _refusal(Message("disks.damaged-identity", path=folder / identity.FILE))
-    if cluster != depots.world.cluster_id:
+    if cluster != directories.world.cluster_id:
         raise _refusal(
-            Message("disks.other-cluster", path=folder, other=cluster.hex(), cluster=depots.world.cluster_id.hex())
+            Message("disks.other-cluster", path=folder, other=cluster.hex(), cluster=directories.world.cluster_id.hex())
         )
-    if other := depots.hardware.other_node_at(folder):
+    if other := directories.hardware.other_node_at(folder):
         if identity.may_hold_shards(folder):
             raise _refusal(Message("disks.other-node-with-shards", path=folder, node=other))
         raise _refusal(Message("disks.other-node", path=folder, node=other))
-    if depots.owner is not None and (objection := depots.owner.objection(folder)):
+    if directories.owner is not None and (objection := directories.owner.objection(folder)):
         raise _refusal(Message("disks.other-copy-of-node", objection=objection))
-    home = depots.roster.path_of(found)
-    is_open = any(depot.id == found and depot.offline is None for depot in depots.each)
+    home = directories.roster.path_of(found)
+    is_open = any(directory.id == found and directory.offline is None for directory in directories.each)
     if is_open:
         raise _refusal(Message("disks.duplicate", path=folder, other=str(home)))
     if home not in (None, replaced):
@@ -142,16 +142,16 @@ def _content(folder: Path) -> list[str]:
     return [name for name in names if name not in _HARMLESS and name[0] != "."]
 
 
-def _doubts_of_disk(depots: Depots, folder: Path, disk: str, replaced: Path | None) -> list[Message]:
+def _doubts_of_disk(directories: BlobDirectories, folder: Path, disk: str, replaced: Path | None) -> list[Message]:
     if (point := devices.missing_mount(folder)) is not None:
         return [Message("disks.not-mounted", path=folder, point=point)]
-    others = [depot for depot in depots.each if depot.offline is None and depot.folder != replaced]
-    names = devices.merged([disk, *(depot.own_disk for depot in others)])
-    for depot in others:
-        if names[depot.own_disk] == names[disk]:
-            return [Message("disks.same-disk", path=folder, disk=disk, other=depot.folder)]
-    for place in (_ROOT, *(devices.mount_of(depot.folder).parent for depot in others)):
-        if devices.overlap(depots.hardware.disk_of(place), disk) and not _is_mounted_below(folder, place):
+    others = [directory for directory in directories.each if directory.offline is None and directory.folder != replaced]
+    names = devices.merged([disk, *(directory.own_disk for directory in others)])
+    for directory in others:
+        if names[directory.own_disk] == names[disk]:
+            return [Message("disks.same-disk", path=folder, disk=disk, other=directory.folder)]
+    for place in (_ROOT, *(devices.mount_of(directory.folder).parent for directory in others)):
+        if devices.overlap(directories.hardware.disk_of(place), disk) and not _is_mounted_below(folder, place):
             return [Message("disks.same-file-system", path=folder, place=place)]
     return []
 
@@ -164,17 +164,17 @@ def _refusal(why: Message) -> Rejected:
     return Rejected(Reason.INVALID_COMMAND, why)
 
 
-def check_rest(depots: Depots, leaving: Depot, new: NewDisk | None) -> None:
+def check_rest(directories: BlobDirectories, leaving: BlobDirectory, new: NewDisk | None) -> None:
     """Raise Rejected unless the directories that stay can hold all copies.
 
     Shards may go to other nodes, so their room is judged for the whole cluster (admin/topology/replanning.py)."""
-    lineup, folder = depots.lineup(), leaving.folder
-    staying = [depot for depot in lineup.serving if depot is not leaving and not depot.is_leaving]
+    lineup, folder = directories.lineup(), leaving.folder
+    staying = [directory for directory in lineup.serving if directory is not leaving and not directory.is_leaving]
     sizes: Counter[str] = Counter({} if new is None else {new.disk: new.room_bytes})
-    for depot in staying:
-        sizes[depot.disk] += _copy_bytes(depot) + depot.directory.reclaimable_bytes
-    for depot in {(depot.disk, depot.device): depot for depot in staying}.values():
-        sizes[depot.disk] += max(0, depot.directory.space().disk_room_bytes)
+    for directory in staying:
+        sizes[directory.disk] += _copy_bytes(directory) + directory.storage.reclaimable_bytes
+    for directory in {(directory.disk, directory.device): directory for directory in staying}.values():
+        sizes[directory.disk] += max(0, directory.storage.space().disk_room_bytes)
     count = lineup.copies_count
     if len(sizes) < count:
         refusal = Message("disks.too-few-for-copies", path=folder, count=count, left=len(sizes))
@@ -184,5 +184,5 @@ def check_rest(depots: Depots, leaving: Depot, new: NewDisk | None) -> None:
         raise Rejected(Reason.STILL_NEEDED, Message("disks.no-room-left", path=folder, room=usable, held=needed))
 
 
-def _copy_bytes(depot: Depot) -> int:
-    return depot.index.held_bytes - depot.index.shards.held_bytes
+def _copy_bytes(directory: BlobDirectory) -> int:
+    return directory.index.held_bytes - directory.index.shards.held_bytes

@@ -8,40 +8,44 @@ from collections.abc import Callable
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depots import Depots
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.directories import BlobDirectories
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.messages import Message
 from mys3d.runtime.ticks import next_tick
 
 
-async def watch(depots: Depots, is_quiet: Callable[[], bool]) -> None:
+async def watch(directories: BlobDirectories, is_quiet: Callable[[], bool]) -> None:
     """Notice disks that are gone or hang, until cancelled."""
-    looks: dict[Depot, int] = {}
+    looks: dict[BlobDirectory, int] = {}
     probe_at = 0.0
     async with trio.open_nursery() as nursery:
         while True:
             await next_tick(limits.disk_probe_seconds)
-            looks = {depot: looks.get(depot, 0) + 1 for depot in depots.each if _hangs_alone(depots, depot)}
-            for depot, count in looks.items():
+            looks = {
+                directory: looks.get(directory, 0) + 1
+                for directory in directories.each
+                if _hangs_alone(directories, directory)
+            }
+            for directory, count in looks.items():
                 # Looks count as well as time: after a pause of this process, all calls have taken long.
                 is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
-                if is_watched and depot.threads.is_hung():
-                    depot.directory.report_fault(Message("blobs.hung", seconds=limits.disk_hung_seconds))
+                if is_watched and directory.threads.is_hung():
+                    directory.monitor.report_fault(Message("blobs.hung", seconds=limits.disk_hung_seconds))
             # An idle disk may hang just as well, so it has to show that it answers.
-            reads = any(depot.threads.stalled_seconds() >= limits.disk_hung_seconds / 2 for depot in looks)
+            reads = any(directory.threads.stalled_seconds() >= limits.disk_hung_seconds / 2 for directory in looks)
             is_due = bool(looks) or trio.current_time() >= probe_at or not is_quiet()
             if is_due:
                 probe_at = trio.current_time() + limits.quiet_disk_seconds
-            for depot in depots.each:
-                if depot.offline is not None:
-                    depot.threads.abandon_stalled_calls()
-                elif is_due and not depot.is_probed:
-                    nursery.start_soon(depot.probe, reads)
-            for depot in [each for each in depots.left_open if not each.threads.is_busy()]:
-                depots.left_open.remove(depot)
-                nursery.start_soon(depots.close_one, depot)
+            for directory in directories.each:
+                if directory.offline is not None:
+                    directory.threads.abandon_stalled_calls()
+                elif is_due and not directory.is_probed:
+                    nursery.start_soon(directory.probe, reads)
+            for directory in [each for each in directories.left_open if not each.threads.is_busy()]:
+                directories.left_open.remove(directory)
+                nursery.start_soon(directories.close_one, directory)
 
 
-def _hangs_alone(depots: Depots, depot: Depot) -> bool:
-    others = (each for each in depots.lineup().serving if each.disk != depot.disk)
-    return depot.offline is None and depot.is_stalled() and any(not each.is_stalled() for each in others)
+def _hangs_alone(directories: BlobDirectories, directory: BlobDirectory) -> bool:
+    others = (each for each in directories.lineup().serving if each.disk != directory.disk)
+    return directory.offline is None and directory.is_stalled() and any(not each.is_stalled() for each in others)

@@ -14,13 +14,13 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.blobs.depots import Depots
-from mys3d.blobs.directory import NewBlob
+from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.index import Place
 from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
+from mys3d.blobs.storage import NewBlob
 from mys3d.errors import Damaged, Unavailable, message_of
 from mys3d.messages import Message, clauses
 from mys3d.model.digest import Digest, partition_of
@@ -32,11 +32,11 @@ class Job:
     """One blob on its way to its disks."""
 
     blob: NewBlob
-    done: list[Depot]  # that have a copy which counts
+    done: list[BlobDirectory]  # that have a copy which counts
     disks_min: int = 1
-    targets: Sequence[Depot] | None = None  # None: as a put chooses them
-    running: list[Depot] = field(default_factory=list)
-    refused: list[Depot] = field(default_factory=list)
+    targets: Sequence[BlobDirectory] | None = None  # None: as a put chooses them
+    running: list[BlobDirectory] = field(default_factory=list)
+    refused: list[BlobDirectory] = field(default_factory=list)
 
 
 class Writes:
@@ -49,18 +49,18 @@ class Writes:
         self.ended: Final = trio.lowlevel.ParkingLot()
         self._leaving: Final[list[Callable[[], None]]] = []
 
-    def begin(self, depot: Depot, jobs: Sequence[Job]) -> None:
+    def begin(self, directory: BlobDirectory, jobs: Sequence[Job]) -> None:
         self.running_count += 1
         try:
-            self._leaving.append(depot.begin([job.blob for job in jobs], partial(self._end, depot, jobs)))
+            self._leaving.append(directory.begin([job.blob for job in jobs], partial(self._end, directory, jobs)))
         except Unavailable as error:
-            self._end(depot, jobs, error)
+            self._end(directory, jobs, error)
 
-    def _end(self, depot: Depot, jobs: Sequence[Job], error: BaseException | None) -> None:
+    def _end(self, directory: BlobDirectory, jobs: Sequence[Job], error: BaseException | None) -> None:
         self.running_count -= 1
         for job in jobs:
-            job.running.remove(depot)
-            (job.done if error is None else job.refused).append(depot)
+            job.running.remove(directory)
+            (job.done if error is None else job.refused).append(directory)
         if error is not None:
             self.errors.append(error)
         if error is not None or self.is_eager or not self.running_count:
@@ -75,20 +75,20 @@ class Writes:
 class Writer:
     """The writes of one store, and the blobs that someone is working on."""
 
-    def __init__(self, depots: Depots) -> None:
+    def __init__(self, directories: BlobDirectories) -> None:
         self.busy: Final[dict[Digest, int]] = {}  # no one else forgets or drops a copy of these
         self.on_unfinished: Final[list[Callable[[Digest], None]]] = []
-        self._depots: Final = depots
+        self._directories: Final = directories
         self._observers: Final[list[set[Digest]]] = []
 
     def wanted(self, disks_min: int = 1) -> int:
         """On how many disks a blob has to be now."""
-        lineup = self._depots.lineup()
+        lineup = self._directories.lineup()
         return lineup.copies_count if disks_min == 1 else max(lineup.copies_count, min(disks_min, lineup.disks_count))
 
     def patience_seconds(self) -> float:
         """How long a read waits for one disk before it tries another."""
-        return limits.disk_stalled_seconds if self._depots.lineup().copies_count > 1 else math.inf
+        return limits.disk_stalled_seconds if self._directories.lineup().copies_count > 1 else math.inf
 
     @contextmanager
     def reserving(self, digests: Sequence[Digest]) -> Iterator[None]:
@@ -106,7 +106,7 @@ class Writer:
     @contextmanager
     def requesting(self, digests: Sequence[Digest]) -> Iterator[None]:
         """Reserve blobs for a request. Comparisons may leave them out meanwhile, so this reports lacking copies."""
-        suspicions_count, has_failed = self._depots.suspicions_count, True
+        suspicions_count, has_failed = self._directories.suspicions_count, True
         self.note_change(digests)
         self._reserve(digests, 1)
         try:
@@ -114,13 +114,13 @@ class Writer:
             has_failed = False
         finally:
             self._reserve(digests, -1)
-            if (has_failed or suspicions_count != self._depots.suspicions_count) and self.wanted() > 1:
+            if (has_failed or suspicions_count != self._directories.suspicions_count) and self.wanted() > 1:
                 for digest in filter(self.may_lack_copies, digests):
                     if has_failed:
                         for listener in self.on_unfinished:
                             listener(digest)
                     else:
-                        self._depots.suspect(partition_of(digest), limits.disk_copies_max)
+                        self._directories.suspect(partition_of(digest), limits.disk_copies_max)
 
     def may_lack_copies(self, digest: Digest) -> bool:
         count = disks_count(list(self.places(digest)))
@@ -141,30 +141,34 @@ class Writer:
             changed.update(digests)
 
     def is_writing(self, digest: Digest) -> bool:
-        return any(depot.offline is None and depot.is_writing(digest) for depot in self._depots.each)
+        return any(directory.offline is None and directory.is_writing(digest) for directory in self._directories.each)
 
-    def places(self, digest: Digest) -> dict[Depot, Place]:
+    def places(self, digest: Digest) -> dict[BlobDirectory, Place]:
         """The directories in service that hold a blob."""
-        return {depot: place for depot in self._depots.each if (place := depot.lookups.find(digest)) is not None}
+        return {
+            directory: place
+            for directory in self._directories.each
+            if (place := directory.lookups.find(digest)) is not None
+        }
 
-    async def verified(self, digest: Digest, holders: Sequence[Depot], disks_min: int) -> list[Depot]:
+    async def verified(self, digest: Digest, holders: Sequence[BlobDirectory], disks_min: int) -> list[BlobDirectory]:
         """As many of `holders` as are wanted, on different disks in service, whose copy is known to be right."""
-        found: dict[str, Depot] = {}
-        for depot in sorted(holders, key=Depot.is_stalled):
-            is_needed = len(found) < self.wanted(disks_min) and depot.disk not in found
-            if is_needed and await depot.reads.is_sound(digest, self.patience_seconds()):
-                found[depot.disk] = depot
+        found: dict[str, BlobDirectory] = {}
+        for directory in sorted(holders, key=BlobDirectory.is_stalled):
+            is_needed = len(found) < self.wanted(disks_min) and directory.disk not in found
+            if is_needed and await directory.reads.is_sound(digest, self.patience_seconds()):
+                found[directory.disk] = directory
         return _serving(list(found.values()))
 
-    async def read(self, digest: Digest, holders: Sequence[Depot]) -> NewBlob | None:
+    async def read(self, digest: Digest, holders: Sequence[BlobDirectory]) -> NewBlob | None:
         """A held blob, to be written elsewhere with the newest touch of its rows. None: no good copy is left.
 
         Raises Unavailable if a copy is left that cannot be read now.
         """
         refusal: Unavailable | None = None
-        for depot in sorted(holders, key=Depot.is_stalled):
+        for directory in sorted(holders, key=BlobDirectory.is_stalled):
             try:
-                data = await depot.reads.read(digest, 0, limits.blob_bytes_max)
+                data = await directory.reads.read(digest, 0, limits.blob_bytes_max)
             except Damaged:  # it is quarantined and reported
                 continue
             except Unavailable as error:
@@ -183,8 +187,8 @@ class Writer:
         if count == 1:
             return
         size = sum(record_bytes(job.blob.length) for job in jobs)
-        takers = sorted(self._depots.lineup().takers(count), key=lambda depot: depot.is_hard_disk)
-        roomy = choose(takers, count, lambda depot: depot.has_room(size, count))
+        takers = sorted(self._directories.lineup().takers(count), key=lambda directory: directory.is_hard_disk)
+        roomy = choose(takers, count, lambda directory: directory.has_room(size, count))
         for job in jobs if disks_count(roomy) < count else ():
             found = disks_count([*job.done, *roomy])
             if found < self.wanted(job.disks_min):  # asking for its space may have taken a directory offline
@@ -192,34 +196,36 @@ class Writer:
 
     async def write(self, jobs: Sequence[Job]) -> None:
         """Make the lacking copies. Raises Unavailable: some may have been made."""
-        if len(self._depots.each) == 1 and (alone := self._depots.each[0]).offline is None:
+        if len(self._directories.each) == 1 and (alone := self._directories.each[0]).offline is None:
             pending = self.unfinished(jobs)
             self._touch_joined(alone, pending)
             await alone.write(*[job.blob for job in pending])
             for job in pending:
                 job.done.append(alone)
-            if self._depots.lineup().serving == (alone,):
+            if self._directories.lineup().serving == (alone,):
                 return
         await self._write_to_several(jobs)
         for job in jobs:
-            if len(job.done) + len(job.running) > self._depots.copies_count or any(d.is_leaving for d in job.done):
-                self._depots.suspect(partition_of(job.blob.digest), 0)
+            if len(job.done) + len(job.running) > self._directories.copies_count or any(d.is_leaving for d in job.done):
+                self._directories.suspect(partition_of(job.blob.digest), 0)
 
     async def _write_to_several(self, jobs: Sequence[Job]) -> None:
         writes = Writes()
         try:
             while pending := self.unfinished(jobs):
-                errors_count, lineup = len(writes.errors), self._depots.lineup()
-                for depot, share in self._shares(pending).items():
-                    self._touch_joined(depot, share)
-                    writes.begin(depot, share)
+                errors_count, lineup = len(writes.errors), self._directories.lineup()
+                for directory, share in self._shares(pending).items():
+                    self._touch_joined(directory, share)
+                    writes.begin(directory, share)
                 if len(writes.errors) > errors_count:  # refused at once
                     continue
-                if not any(depot.offline is None for job in pending for depot in job.running):
-                    if self._depots.lineup() is not lineup:  # a disk that was counted on has just failed in its thread
+                if not any(directory.offline is None for job in pending for directory in job.running):
+                    if (
+                        self._directories.lineup() is not lineup
+                    ):  # a disk that was counted on has just failed in its thread
                         continue
                     whys = [message_of(error) for error in writes.errors]
-                    whys += filter(None, (depot.offline for depot in self._depots.each))
+                    whys += filter(None, (directory.offline for directory in self._directories.each))
                     raise Unavailable(clauses(whys) if whys else Message("blobs.none-in-service"))
                 with trio.move_on_after(limits.disk_stalled_look_seconds):
                     await writes.ended.park()
@@ -233,40 +239,46 @@ class Writer:
     def unfinished(self, jobs: Sequence[Job]) -> list[Job]:
         return [job for job in jobs if not job.done or disks_count(_serving(job.done)) < self.wanted(job.disks_min)]
 
-    def _shares(self, jobs: Sequence[Job]) -> dict[Depot, list[Job]]:
+    def _shares(self, jobs: Sequence[Job]) -> dict[BlobDirectory, list[Job]]:
         """The writes to begin now. One that has stalled is not counted on, but goes on."""
-        lineup = self._depots.lineup()
-        stalled = [depot for depot in lineup.serving if depot.is_stalled()]
-        if len(jobs) == 1 and not stalled and (depots := self._first_choice(jobs[0], lineup)):
-            jobs[0].running += depots
-            return {depot: [jobs[0]] for depot in depots}
+        lineup = self._directories.lineup()
+        stalled = [directory for directory in lineup.serving if directory.is_stalled()]
+        if len(jobs) == 1 and not stalled and (directories := self._first_choice(jobs[0], lineup)):
+            jobs[0].running += directories
+            return {directory: [jobs[0]] for directory in directories}
         counts = {disks_min: self.wanted(disks_min) for disks_min in {job.disks_min for job in jobs}}
         takers = {disks_min: lineup.takers(count) for disks_min, count in counts.items()}
-        shares: dict[Depot, list[Job]] = {}
+        shares: dict[BlobDirectory, list[Job]] = {}
         for job in jobs:
             count, allowed = counts[job.disks_min], takers[job.disks_min] if job.targets is None else job.targets
-            order = [depot for depot in lineup.writing_order(job.blob.digest, job.blob.length) if depot in allowed]
+            order = [
+                directory
+                for directory in lineup.writing_order(job.blob.digest, job.blob.length)
+                if directory in allowed
+            ]
             if job.done or job.running or job.refused:
                 covered = {d.disk for d in _serving([*job.done, *(d for d in job.running if d not in stalled)])}
                 order = [d for d in order if d.disk not in covered and d not in (*job.running, *job.refused)]
                 count -= len(covered)
-            for depot in choose(order, count, lambda each: each not in stalled, stalled.__contains__):
-                job.running.append(depot)
-                shares.setdefault(depot, []).append(job)
+            for directory in choose(order, count, lambda each: each not in stalled, stalled.__contains__):
+                job.running.append(directory)
+                shares.setdefault(directory, []).append(job)
         return shares
 
-    def _first_choice(self, job: Job, lineup: Lineup) -> list[Depot]:
+    def _first_choice(self, job: Job, lineup: Lineup) -> list[BlobDirectory]:
         """A shortcut for the usual put, whose first disks all take it. Empty: this is not one."""
         if job.done or job.running or job.refused or job.targets is not None:
             return []
         first = lineup.writing_order(job.blob.digest, job.blob.length)[: self.wanted(job.disks_min)]
-        return first if disks_count([depot for depot in first if not depot.is_leaving]) == len(first) else []
+        return (
+            first if disks_count([directory for directory in first if not directory.is_leaving]) == len(first) else []
+        )
 
-    def _touch_joined(self, depot: Depot, jobs: Sequence[Job]) -> None:
+    def _touch_joined(self, directory: BlobDirectory, jobs: Sequence[Job]) -> None:
         for job in jobs:
-            if depot.is_writing(job.blob.digest):  # the row being written has the touch of another put
-                self._depots.touches.touch(job.blob.digest, GcEpoch(job.blob.touch))
+            if directory.is_writing(job.blob.digest):  # the row being written has the touch of another put
+                self._directories.touches.touch(job.blob.digest, GcEpoch(job.blob.touch))
 
 
-def _serving(depots: Sequence[Depot]) -> list[Depot]:
-    return [depot for depot in depots if depot.offline is None]
+def _serving(directories: Sequence[BlobDirectory]) -> list[BlobDirectory]:
+    return [directory for directory in directories if directory.offline is None]

@@ -279,7 +279,7 @@ class Node:
     def _folders(self) -> list[Path]:
         """The directories in service, by which `Spindles` knows their disks."""
         mirrors = [path for each in self.metadata.mirrors.places for path in (each.journal.parent, each.registry_disk)]
-        return [*mirrors, *(depot.folder for depot in self.blobs.depots if depot.offline is None)]
+        return [*mirrors, *(directory.folder for directory in self.blobs.directories if directory.offline is None)]
 
     def _read_registry(self) -> tuple[Path, Path]:
         read = self.metadata.mirrors.places[0]

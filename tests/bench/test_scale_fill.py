@@ -6,8 +6,8 @@ import pytest
 
 from bench.scale_fill import body_of, key_of, stopped
 from bench.scale_snapshot import snapshot
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.space import measure
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
@@ -65,7 +65,7 @@ def test_every_key_has_its_rows_its_blob_and_its_place_after_the_log(data: Path)
     assert all(queries.live(reader, BucketId(2), ObjectKey(key)) for key in keys)
     store.close()
     assert FileDisk(data / "journal", identity.cluster_id).load().entries[-1][1:] == (5_002, 0)
-    blobs = Directory(data / "blobs", identity.cluster_id, DiskCalls(), measure)
+    blobs = VolumeStorage(data / "blobs", identity.cluster_id, DiskCalls(), measure)
     assert all(blobs.index.find(digest_of(body_of(key, LENGTH))) for key in keys)
     blobs.close()
 

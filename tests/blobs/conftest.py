@@ -16,9 +16,9 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls, punch_hole
 from mys3d.limits import MIB
@@ -113,9 +113,9 @@ def new_blob(blob: Callable[..., tuple[Digest, bytes]]) -> Callable[..., NewBlob
 
 
 @pytest.fixture
-def open_directory(tmp_path: Path, disk: FailingDisk) -> Callable[[], Directory]:
+def open_directory(tmp_path: Path, disk: FailingDisk) -> Callable[[], VolumeStorage]:
     """Open the test's directory, as often as the test wants."""
-    return lambda: Directory(tmp_path / "blobs", CLUSTER, disk.calls(), disk.space)
+    return lambda: VolumeStorage(tmp_path / "blobs", CLUSTER, disk.calls(), disk.space)
 
 
 @pytest.fixture
@@ -125,10 +125,10 @@ def open_store(tmp_path: Path, disk: FailingDisk) -> Callable[[], BlobStore]:
 
 
 @pytest.fixture
-def crash(tmp_path: Path) -> Callable[[Directory], None]:
+def crash(tmp_path: Path) -> Callable[[VolumeStorage], None]:
     """End a directory like kill -9: nothing is flushed, the lock is released, the index loses its rows in memory."""
 
-    def end(directory: Directory) -> None:
+    def end(directory: VolumeStorage) -> None:
         kept = _read_all(tmp_path / "blobs" / "index")
         directory.index.close()
         directory._close_files()
@@ -150,9 +150,9 @@ def _read_all(folder: Path) -> dict[Path, bytes]:
 
 def _rot(blobs: BlobStore, digest: Digest) -> None:
     """Flip one bit in the data of a held blob."""
-    place = blobs.depots[0].directory.index.find(digest)
+    place = blobs.directories[0].index.find(digest)
     assert place is not None
-    fd = blobs.depots[0].directory.shelf[place.volume].fd
+    fd = blobs.directories[0].storage.shelf[place.volume].fd
     offset = place.offset + record.header_bytes(place.length)
     os.pwrite(fd, bytes([os.pread(fd, 1, offset)[0] ^ 1]), offset)
 
@@ -166,7 +166,7 @@ def rot() -> Callable[[BlobStore, Digest], None]:
 def break_index() -> Callable[..., None]:
     """Make every later call of an open index fail, like a damaged block."""
 
-    def break_it(directory: Directory, why: str = "Corruption: block checksum mismatch") -> None:
+    def break_it(directory: VolumeStorage, why: str = "Corruption: block checksum mismatch") -> None:
         def fail(*_: object) -> None:
             raise Exception(why)  # noqa: TRY002  # as rocksdict does
 

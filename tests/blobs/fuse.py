@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from mys3d.blobs.directory import Directory
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.ports import Buffer
 
@@ -49,7 +49,7 @@ class Fuse:
         path.unlink()
 
 
-def burning_index(directory: Directory, fuse: Fuse) -> None:
+def burning_index(directory: VolumeStorage, fuse: Fuse) -> None:
     """Count the steps of the index on the same fuse."""
 
     def burning(name: str, real: Callable[..., object]) -> Callable[..., object]:

@@ -40,7 +40,7 @@ def noting_read_ahead() -> Iterator[dict[str, list[list[tuple[int, int, int]]]]]
     requests, real = dict[str, list[list[tuple[int, int, int]]]](), Reader.read_ahead
 
     def note(reader, spans):
-        requests.setdefault(reader._directory.folder.parent.name, []).append(spans)
+        requests.setdefault(reader._storage.folder.parent.name, []).append(spans)
         real(reader, spans)
 
     with patch.object(Reader, "read_ahead", note), patch.object(Reader, "prefetches", True):

@@ -12,7 +12,7 @@ from pathlib import Path
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.disks import StoreDisks
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
@@ -46,9 +46,9 @@ until = partial(waiting.until, seconds=20, pause=0.002)  # for threads, in real 
 
 def take_offline(disks: StoreDisks, path: str, why: str) -> None:
     """As an error of its disk does. Nothing happens to a directory that is out of service already."""
-    for depot in disks._depots.each:
-        if depot.offline is None and Path(path) in (depot.directory.folder, depot.directory.folder.parent):
-            depot.directory.report_fault(verbatim(why))
+    for directory in disks._directories.each:
+        if directory.offline is None and Path(path) in (directory.folder, directory.folder.parent):
+            directory.storage.report_fault(verbatim(why))
 
 
 class Machine:
@@ -108,15 +108,17 @@ class Machine:
         if name in self.failing:
             raise OSError(errno.EIO, os.strerror(errno.EIO))
 
-    def depot(self, name: str) -> Depot:
-        return next(depot for depot in self.blobs.depots if depot.directory.folder == self.folder(name))
+    def directory(self, name: str) -> BlobDirectory:
+        return next(directory for directory in self.blobs.directories if directory.folder == self.folder(name))
 
     def holders(self, number: int) -> list[str]:
-        found = (depot for depot in self.blobs.depots if depot.lookups.find(name_of(number)) is not None)
-        return sorted(self._name_of(depot.directory.folder) for depot in found)
+        found = (
+            directory for directory in self.blobs.directories if directory.lookups.find(name_of(number)) is not None
+        )
+        return sorted(self._name_of(directory.folder) for directory in found)
 
     def preferred(self, number: int) -> list[str]:
-        return [self._name_of(depot.directory.folder) for depot in self.blobs._likely(name_of(number))]
+        return [self._name_of(directory.folder) for directory in self.blobs._likely(name_of(number))]
 
     def states(self) -> dict[str, str]:
         """Why each directory is out of service."""
@@ -140,11 +142,11 @@ class Machine:
         await self.blobs.disks.tidy(found, None if touch_max is None else GcEpoch(touch_max))
 
     def rot(self, name: str, number: int) -> None:
-        depot = self.depot(name)
-        place = depot.lookups.find(name_of(number))
+        directory = self.directory(name)
+        place = directory.lookups.find(name_of(number))
         assert place is not None
-        os.pwrite(depot.directory.shelf[place.volume].fd, b"?", place.offset + record.header_bytes(place.length))
-        depot.reads._verified.discard(name_of(number))  # as after a day
+        os.pwrite(directory.storage.shelf[place.volume].fd, b"?", place.offset + record.header_bytes(place.length))
+        directory.reads._verified.discard(name_of(number))  # as after a day
 
     def suspicions(self) -> list[tuple[int | None, int]]:
         heard: list[tuple[int | None, int]] = []

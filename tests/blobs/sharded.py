@@ -25,14 +25,14 @@ def at(shard: Shard, directory: DirectoryId) -> ShardAt:
 
 def rot_shard(blobs: BlobStore, where: ShardAt, *, in_header: bool = False) -> None:
     """Flip one bit of a held shard, a day after it was last verified."""
-    depot = next(depot for depot in blobs.depots if depot.name == where.directory)
+    directory = next(directory for directory in blobs.directories if directory.name == where.directory)
     key = record.shard_key(where.digest, where.number)
-    place = depot.lookups.find(key)
+    place = directory.lookups.find(key)
     assert place is not None
-    fd = depot.directory.shelf[place.volume].fd
+    fd = directory.storage.shelf[place.volume].fd
     offset = place.offset + (5 if in_header else record.header_bytes(place.length) + place.length - 1)
     os.pwrite(fd, bytes([os.pread(fd, 1, offset)[0] ^ 1]), offset)
-    depot.reads._verified_shards.discard(key)
+    directory.reads._verified_shards.discard(key)
 
 
 WRITER = """
@@ -43,7 +43,7 @@ from tests.blobs.sharded import shard_of
 
 async def write(blobs, seeds):
     for seed in seeds:
-        await blobs.shards.put([(blobs.depots[n % 2].name, shard_of(seed, n, 512 * 1024)) for n in range(4)], 1)
+        await blobs.shards.put([(blobs.directories[n % 2].name, shard_of(seed, n, 512 * 1024)) for n in range(4)], 1)
         os.write(1, b"%d\\n" % seed)
 
 async def main():
@@ -68,6 +68,6 @@ def seeds_before_a_kill(folder: Path, first: int, count: int) -> list[int]:
 async def check_written(folder: Path, seeds: list[int]) -> None:
     """Every shard that the writer has acknowledged is held, in a directory that older releases refuse."""
     async with BlobStore([Folder(folder / name) for name in "ab"], b"cluster of tests") as blobs:
-        assert [depot.directory.identity.format for depot in blobs.depots] == [FORMAT_WITH_SHARDS] * 2
+        assert [directory.storage.identity.format for directory in blobs.directories] == [FORMAT_WITH_SHARDS] * 2
         for shard in (shard_of(seed, number, 512 * 1024) for seed in seeds for number in range(4)):
             assert await blobs.shards.read_whole(shard.digest, shard.number) == shard

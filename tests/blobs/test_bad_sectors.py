@@ -31,13 +31,13 @@ async def test_an_unreadable_header_in_a_compaction_takes_the_directory_offline(
     open_store, filled, new_blob, monkeypatch, number
 ):
     async with open_store() as blobs:
-        depot = blobs.depots[0]
-        volume, offsets = filled(depot.directory)
+        directory = blobs.directories[0]
+        volume, offsets = filled(directory.storage)
         for seed in range(10):
-            depot.forget(new_blob(seed, LENGTH).digest)
+            directory.forget(new_blob(seed, LENGTH).digest)
         spoil(monkeypatch, volume.path, offsets[5], number=number)
         (obstacle,) = map(str, await blobs.reclaim(purges=True))
-        assert os.strerror(number) in obstacle and obstacle == str(depot.offline)
+        assert os.strerror(number) in obstacle and obstacle == str(directory.offline)
         assert volume.path.exists()
 
 
@@ -47,12 +47,12 @@ async def test_an_unreadable_header_in_a_scrub_takes_the_directory_offline(
 ):
     monkeypatch.setattr(limits, "reclaim_seconds", 0)
     async with open_store() as blobs:
-        depot = blobs.depots[0]
-        volume, offsets = filled(depot.directory)
-        depot.forget(new_blob(4, LENGTH).digest)
+        directory = blobs.directories[0]
+        volume, offsets = filled(directory.storage)
+        directory.forget(new_blob(4, LENGTH).digest)
         spoil(monkeypatch, volume.path, offsets[5], number=number)
         step = await blobs.verify("", limits.GIB)
-        assert os.strerror(number) in str(depot.offline)
+        assert os.strerror(number) in str(directory.offline)
         assert (await blobs.verify(step.after, limits.GIB)).after is None
 
 
@@ -61,7 +61,7 @@ async def test_a_volume_whose_size_cannot_be_read_takes_the_directory_offline(op
         raise OSError(errno.EIO, os.strerror(errno.EIO))
 
     async with open_store() as blobs:
-        filled(blobs.depots[0].directory)
+        filled(blobs.directories[0].storage)
         monkeypatch.setattr(Volume, "size", property(size))
         (usage,) = blobs.usage().directories
         assert "size of a volume" in usage.offline and not usage.is_writable

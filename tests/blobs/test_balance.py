@@ -41,7 +41,7 @@ async def test_a_new_disk_gets_its_share_if_it_has_room(machine: Machine) -> Non
         machine.full = set()
         await machine.tidy(COUNT, None)
         assert all(machine.holders(number) == sorted(machine.preferred(number)[:2]) for number in range(COUNT))
-        assert machine.depot("c").directory.index.blobs_count > 0
+        assert machine.directory("c").storage.index.blobs_count > 0
         assert await machine.misplaced(COUNT) == []
 
 
@@ -82,10 +82,10 @@ async def test_no_copy_is_dropped_when_its_new_place_fails(machine: Machine) -> 
     async with machine.started("abc") as blobs:
         await machine.fill(COUNT)
         await blobs.disks.remove(machine.path("a"))
-        held_count, machine.failing = machine.depot("a").directory.index.blobs_count, {"b"}
+        held_count, machine.failing = machine.directory("a").storage.index.blobs_count, {"b"}
         with pytest.raises(Unavailable):
             await machine.tidy(COUNT)
-        assert machine.depot("a").directory.index.blobs_count == held_count
+        assert machine.directory("a").storage.index.blobs_count == held_count
         await machine.put(99)
         assert machine.holders(99) == ["a", "c"]  # it is needed again
 

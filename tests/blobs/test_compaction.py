@@ -11,25 +11,25 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import compaction, reclaiming, record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Index, IndexLost, Use
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.errors import Damaged, Unavailable
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest
 from tests.blobs.fuse import Fuse, burning_index
 from tests.blobs.goals import calm
 
-Open = Callable[..., Directory]
+Open = Callable[..., VolumeStorage]
 Write = Callable[..., NewBlob]
 Build = Callable[..., tuple[Digest, bytes]]
-Crash = Callable[[Directory], None]
+Crash = Callable[[VolumeStorage], None]
 LENGTH = 60 * KIB  # too small to be punched out; 136 of them fill a volume of 8 MiB
 COUNT = 300  # two volumes are full, a third is being written
 
 
-def fill(directory: Directory, new_blob: Write, dead_share: int = 3) -> set[int]:
+def fill(directory: VolumeStorage, new_blob: Write, dead_share: int = 3) -> set[int]:
     """Write blobs and forget two of three; return the seeds of the live ones."""
     for first in range(0, COUNT, 100):
         directory.commit([new_blob(seed, LENGTH, touch=7) for seed in range(first, first + 100)])
@@ -40,7 +40,7 @@ def fill(directory: Directory, new_blob: Write, dead_share: int = 3) -> set[int]
     return living
 
 
-def compact(directory: Directory, number: int) -> list[Digest]:
+def compact(directory: VolumeStorage, number: int) -> list[Digest]:
     """Do all steps; return the damaged records."""
     offset: int | None = 0
     while offset is not None:
@@ -53,7 +53,7 @@ def compact(directory: Directory, number: int) -> list[Digest]:
     return [bad.digest for bad in left]
 
 
-def check(directory: Directory, blob: Build, living: set[int]) -> None:
+def check(directory: VolumeStorage, blob: Build, living: set[int]) -> None:
     """Check that every live blob, and every forgotten one that is held again, is read correctly."""
     reader = Reader(directory)
     for seed in range(COUNT):
@@ -207,13 +207,13 @@ def crash_at(
     def run(k: int) -> tuple[str | None, set[int]]:
         shutil.rmtree(tmp_path / "blobs", ignore_errors=True)
         fuse = Fuse()
-        emptied: list[Directory] = []
+        emptied: list[VolumeStorage] = []
 
         def space(folder: Path) -> Space:
             is_full = any(not each.index.use_of(1).held_bytes for each in emptied) and any(folder.glob("*01.volume"))
             return Space(512 * MIB, 0 if is_full else 300 * MIB)
 
-        directory = Directory(tmp_path / "blobs", b"cluster of tests", fuse.calls(), space)
+        directory = VolumeStorage(tmp_path / "blobs", b"cluster of tests", fuse.calls(), space)
         living = fill(directory, new_blob)
         directory.index.flush()
         burning_index(directory, fuse)
@@ -315,7 +315,7 @@ def test_a_rebuilt_index_prefers_a_record_to_its_torn_copy(
 
 @pytest.mark.parametrize("free", [compaction.remove_empty, reclaiming.punch_dead])
 def test_space_is_not_freed_in_another_directory_that_has_taken_the_path(
-    open_directory: Open, new_blob: Write, tmp_path: Path, free: Callable[[Directory], int]
+    open_directory: Open, new_blob: Write, tmp_path: Path, free: Callable[[VolumeStorage], int]
 ) -> None:
     blobs = [new_blob(seed, 3 * MIB) for seed in range(3)]
     other = open_directory()

@@ -216,7 +216,7 @@ def take_offline(blobs: Blobs) -> None:
         blobs.take_offline()
     else:
         assert isinstance(blobs, BlobStore)
-        blobs.depots[0].directory.report_fault(verbatim("for the test"))
+        blobs.directories[0].storage.report_fault(verbatim("for the test"))
 
 
 async def test_an_offline_directory_holds_nothing_but_can_be_read(blobs: Blobs, blob: Build) -> None:

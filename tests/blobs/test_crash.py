@@ -13,9 +13,9 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from mys3d import limits
 from mys3d.blobs import compaction, index_ranges, reclaiming, record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB
@@ -192,9 +192,9 @@ class Crashes(RuleBasedStateMachine):
         flags, pieces = record.SHARD + data[1] % 128, piece_digests([data], len(data))
         return NewBlob(digest_of(data[1:]), [data], len(data), 1, flags, pieces)
 
-    def _open(self) -> Directory:
+    def _open(self) -> VolumeStorage:
         calls = DiskCalls(self._write, self._sync)
-        return Directory(self.folder, bytes(16), calls, lambda _: Space(512 * MIB, self.free_bytes))
+        return VolumeStorage(self.folder, bytes(16), calls, lambda _: Space(512 * MIB, self.free_bytes))
 
     def _restart(self, loses_index: bool) -> None:
         index = self.folder / "index"

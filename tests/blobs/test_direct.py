@@ -161,7 +161,7 @@ async def test_a_failed_direct_write_is_not_acknowledged(
         with pytest.raises(Unavailable):
             await blobs.put(digest, [data], GcEpoch(1))
         assert not blobs.holds(digest)
-        assert (blobs.depots[0].offline is None) == stays_in_service
+        assert (blobs.directories[0].offline is None) == stays_in_service
         if stays_in_service:
             watched.error = None
             await blobs.put(digest, [data], GcEpoch(1))

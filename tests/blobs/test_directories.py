@@ -73,7 +73,7 @@ def blob_of(blob: Build, seed: int) -> tuple[Digest, list[bytes]]:
 
 
 def of(blobs: BlobStore, name: str):  # type: ignore[no-untyped-def]
-    return next(depot for depot in blobs.depots if depot.directory.folder.name == name)
+    return next(directory for directory in blobs.directories if directory.folder.name == name)
 
 
 async def test_usage_is_the_sum_of_the_file_systems(open_several: Open, disks: Disks) -> None:
@@ -88,14 +88,14 @@ async def test_blobs_of_a_full_directory_go_to_the_other(open_several: Open, dis
     async with open_several() as blobs:
         disks.free["a"] = 10 * MIB
         await fill(blobs, blob, 50)
-        assert of(blobs, "b").directory.index.blobs_count == 50
+        assert of(blobs, "b").storage.index.blobs_count == 50
         disks.free["b"] = 10 * MIB
         assert not blobs.usage().is_writable
         with pytest.raises(Unavailable, match="free space"):
             await blobs.put(*blob_of(blob, 99), EPOCH)
         disks.free["a"] = 300 * MIB
         await fill(blobs, blob, 50, first=100)
-        assert of(blobs, "a").directory.index.blobs_count == 50
+        assert of(blobs, "a").storage.index.blobs_count == 50
 
 
 async def test_a_directory_that_lacked_file_descriptors_at_the_start_is_opened_later(
@@ -106,7 +106,7 @@ async def test_a_directory_that_lacked_file_descriptors_at_the_start_is_opened_l
     with contextlib.ExitStack() as scarce:
         disks.on_look = lambda: scarce.enter_context(no_descriptors())  # once the first directory is open
         async with open_several() as blobs:
-            assert [depot.directory.folder.name for depot in blobs.depots] == ["a"]
+            assert [directory.folder.name for directory in blobs.directories] == ["a"]
             assert "Too many open files" in blobs.usage().directories[1].offline
             reported: list[int] = []
             blobs.subscribe_losses(lambda: reported.append(blobs.usage().blobs_count))
@@ -127,7 +127,7 @@ async def test_a_failed_directory_loses_only_its_own_blobs_and_they_can_be_put_a
         reported: list[int] = []
         blobs.subscribe_losses(lambda: reported.append(blobs.usage().blobs_count))
         lost = [name for name in names if of(blobs, "a").lookups.find(name) is not None]
-        of(blobs, "a").directory.report_fault(verbatim("its sync failed"))
+        of(blobs, "a").storage.report_fault(verbatim("its sync failed"))
         await trio.testing.wait_all_tasks_blocked()
         assert 0 < len(lost) < 60
         assert reported == [60 - len(lost)]
@@ -139,7 +139,7 @@ async def test_a_failed_directory_loses_only_its_own_blobs_and_they_can_be_put_a
             )  # blobs of the offline directory can still be read
             await blobs.put(name, [blob(seed, 100)[1]], EPOCH)
         assert all(blobs.holds(name) for name in names)
-        assert of(blobs, "b").directory.index.blobs_count == 60
+        assert of(blobs, "b").storage.index.blobs_count == 60
 
 
 async def test_a_write_that_fails_in_one_directory_goes_to_the_other_at_once(
@@ -157,8 +157,8 @@ async def test_a_write_that_fails_in_one_directory_goes_to_the_other_at_once(
         before = await fill(blobs, blob, 20)
         broken.add("a")
         after = await fill(blobs, blob, 20, first=20)
-        assert [depot.offline is not None for depot in blobs.depots] == [True, False]
-        assert all(blobs.depots[1].lookups.find(name) is not None for name in after)
+        assert [directory.offline is not None for directory in blobs.directories] == [True, False]
+        assert all(blobs.directories[1].lookups.find(name) is not None for name in after)
         assert 0 < sum(blobs.holds(name) for name in before) < 20
         broken.add("b")
         with pytest.raises(Unavailable, match="offline"):
@@ -172,20 +172,20 @@ async def test_three_damaged_blobs_within_a_minute_take_a_directory_offline_if_t
     folders = [Folder(tmp_path / name) for name in "ab"]
     async with BlobStore(folders, CLUSTER, space=disks.space, monotonic=lambda: minutes[0] * 60) as blobs:
         names = await fill(blobs, blob, 60)
-        mine = [name for name in names if blobs.depots[0].lookups.find(name) is not None]
+        mine = [name for name in names if blobs.directories[0].lookups.find(name) is not None]
         for name in mine[:4]:
-            assert blobs.depots[0].offline is None
+            assert blobs.directories[0].offline is None
             rot(blobs, name)
             with pytest.raises(Damaged):
                 await blobs.read(name, 0, 100)
             minutes[0] += 0.6  # the third comes 1.2 minutes after the first
-        assert blobs.depots[0].offline is None
+        assert blobs.directories[0].offline is None
         for name in mine[4:6]:
             rot(blobs, name)
             with pytest.raises(Damaged):
                 await blobs.read(name, 0, 100)
-        assert blobs.depots[0].offline is not None
-        assert blobs.depots[1].offline is None
+        assert blobs.directories[0].offline is not None
+        assert blobs.directories[1].offline is None
 
 
 async def test_a_damaged_directory_stays_in_service_while_the_others_lack_space(
@@ -193,18 +193,18 @@ async def test_a_damaged_directory_stays_in_service_while_the_others_lack_space(
 ) -> None:
     async with open_several() as blobs:
         names = await fill(blobs, blob, 60)
-        mine = [name for name in names if blobs.depots[0].lookups.find(name) is not None]
+        mine = [name for name in names if blobs.directories[0].lookups.find(name) is not None]
         disks.free["b"] = 50 * MIB
         for name in mine[:7]:
             rot(blobs, name)
             with pytest.raises(Damaged):
                 await blobs.read(name, 0, 100)
-            assert blobs.depots[0].offline is None
+            assert blobs.directories[0].offline is None
         disks.free["b"] = 300 * MIB
         rot(blobs, mine[7])
         with pytest.raises(Damaged):
             await blobs.read(mine[7], 0, 100)
-        assert blobs.depots[0].offline is not None
+        assert blobs.directories[0].offline is not None
 
 
 async def test_a_damaged_copy_does_not_hide_a_good_one_in_another_directory(
@@ -219,7 +219,7 @@ async def test_a_damaged_copy_does_not_hide_a_good_one_in_another_directory(
         rot(blobs, name)
         assert await blobs.read(name, 0, 100) == data
         assert blobs.holds(name)
-        assert not blobs.depots[0].lookups.find(name)
+        assert not blobs.directories[0].lookups.find(name)
         assert blobs.forget(name, EPOCH)
         assert not blobs.holds(name)
 
@@ -230,7 +230,7 @@ async def test_directories_can_be_added_and_removed_in_the_configuration(open_se
     async with open_several("ab") as blobs:
         assert all(blobs.holds(name) for name in first)
         second = await fill(blobs, blob, 40, first=40)
-        assert 0 < of(blobs, "b").directory.index.blobs_count < 40
+        assert 0 < of(blobs, "b").storage.index.blobs_count < 40
     async with open_several("b") as blobs:
         assert not any(blobs.holds(name) for name in first)
         assert 0 < sum(blobs.holds(name) for name in second) < 40
@@ -324,8 +324,8 @@ async def test_every_directory_is_verified(open_several: Open, blob: Build) -> N
             assert step.after > after
             after = step.after
         assert count == 90
-        of(blobs, "b").directory.report_fault(verbatim("for the test"))
-        serving = sum(depot.directory.index.blobs_count for depot in blobs.depots if depot.offline is None)
+        of(blobs, "b").storage.report_fault(verbatim("for the test"))
+        serving = sum(directory.index.blobs_count for directory in blobs.directories if directory.offline is None)
         count, cursor = 0, ""
         while cursor is not None:
             step = await blobs.verify(cursor, GIB)
@@ -358,11 +358,11 @@ async def test_damage_read_from_an_offline_directory_is_not_marked_there(
     async with open_several("a") as blobs:
         await blobs.put(name, [data], EPOCH)
         rot(blobs, name)
-        blobs.depots[0].directory.report_fault(verbatim("for the test"))
+        blobs.directories[0].storage.report_fault(verbatim("for the test"))
         with pytest.raises(Damaged):
             await blobs.read(name, 0, 100)
-        assert blobs.depots[0].directory.index.find(name) is not None
-        assert blobs.depots[0].reads.damages_count == 0
+        assert blobs.directories[0].index.find(name) is not None
+        assert blobs.directories[0].reads.damages_count == 0
 
 
 async def test_a_roster_that_cannot_be_written_stops_the_start(tmp_path: Path, disks: Disks) -> None:
@@ -388,7 +388,7 @@ async def test_a_disk_that_turns_read_only_goes_offline_alone_and_can_be_read(
     folders = [Folder(tmp_path / name) for name in "ab"]
     async with BlobStore(folders, CLUSTER, space=disks.space, calls=DiskCalls(write=write)) as blobs:
         names = await fill(blobs, blob, 40)
-        mine = [name for name in names if blobs.depots[0].lookups.find(name) is not None]
+        mine = [name for name in names if blobs.directories[0].lookups.find(name) is not None]
         read_only.add("a")
         await fill(blobs, blob, 20, first=100)
         assert "Read-only" in blobs.usage().directories[0].offline
@@ -431,8 +431,8 @@ async def test_a_directory_that_fails_just_after_it_was_chosen_is_replaced(
 
     def fail_the_first(writer: Writer, jobs: list) -> dict:
         monkeypatch.undo()
-        (depot,) = shares_of(writer, jobs)
-        depot.directory.report_fault(verbatim("it failed in its thread"))
+        (directory,) = shares_of(writer, jobs)
+        directory.storage.report_fault(verbatim("it failed in its thread"))
         return {}  # as if its write had begun in an earlier round
 
     async with BlobStore([Folder(tmp_path / name) for name in "ab"], CLUSTER, space=disks.space) as blobs:

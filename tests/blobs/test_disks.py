@@ -19,7 +19,7 @@ async def test_an_added_disk_stays_and_counts_once_when_it_is_configured(machine
         await machine.put(1)
     for names in ("a", "ab"):
         async with machine.started(names):
-            assert (machine.holders(1), machine.depot("b").capacity_bytes) == (["a", "b"], 1234)
+            assert (machine.holders(1), machine.directory("b").capacity_bytes) == (["a", "b"], 1234)
 
 
 async def test_a_removal_outlasts_a_restart_and_ends_when_the_directory_is_empty(machine: Machine) -> None:

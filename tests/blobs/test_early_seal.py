@@ -10,10 +10,10 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import compaction, reclaiming, volume
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.serving import compactor
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.store import BlobStore
 from mys3d.disks.states import State
 from mys3d.errors import Unavailable
@@ -22,10 +22,10 @@ from mys3d.model.digest import Digest
 from tests.blobs.fuse import Fuse, burning_index
 from tests.blobs.goals import calm
 
-Open = Callable[..., Directory]
+Open = Callable[..., VolumeStorage]
 Write = Callable[..., NewBlob]
 Build = Callable[..., tuple[Digest, bytes]]
-Crash = Callable[[Directory], None]
+Crash = Callable[[VolumeStorage], None]
 LENGTH = 60 * KIB  # too small to be punched out
 COUNT = 60  # 3.6 MB: less than half a volume
 
@@ -35,7 +35,7 @@ def soon(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "seal_early_bytes_min", 2 * MIB)
 
 
-def fill(directory: Directory, new_blob: Write, dead_share: int = 3) -> set[int]:
+def fill(directory: VolumeStorage, new_blob: Write, dead_share: int = 3) -> set[int]:
     """Write blobs and forget most of them; return the seeds of the live ones."""
     directory.commit([new_blob(seed, LENGTH, touch=7) for seed in range(COUNT)])
     living = {seed for seed in range(COUNT) if seed % dead_share == 0}
@@ -45,7 +45,7 @@ def fill(directory: Directory, new_blob: Write, dead_share: int = 3) -> set[int]
     return living
 
 
-def compact(directory: Directory) -> None:
+def compact(directory: VolumeStorage) -> None:
     number = compaction.choose(directory, calm())
     while number is not None:
         step = compaction.copy_step(directory, Reader(directory), number, 0, 64 * MIB)
@@ -55,7 +55,7 @@ def compact(directory: Directory) -> None:
         number = compaction.choose(directory, calm())
 
 
-def check(directory: Directory, blob: Build, living: set[int]) -> None:
+def check(directory: VolumeStorage, blob: Build, living: set[int]) -> None:
     for seed in living:
         name, data = blob(seed, LENGTH)
         place = directory.index.find(name)
@@ -167,7 +167,7 @@ def crash_at(
     def run(k: int) -> tuple[str | None, set[int]]:
         shutil.rmtree(tmp_path / "blobs", ignore_errors=True)
         fuse = Fuse()
-        directory = Directory(
+        directory = VolumeStorage(
             tmp_path / "blobs", b"cluster of tests", fuse.calls(), lambda _: Space(512 * MIB, 300 * MIB)
         )
         living = fill(directory, new_blob)
@@ -216,9 +216,9 @@ def test_a_crash_at_any_step_keeps_every_live_blob(
 
 async def test_the_store_seals_by_itself(open_store: Callable[[], BlobStore], new_blob: Write, blob: Build) -> None:
     async with open_store() as blobs:
-        depot = blobs.depots[0]
-        living = fill(depot.directory, new_blob)
-        await compactor.compact(depot)
-        assert depot.directory.volume_numbers() == [2]
+        directory = blobs.directories[0]
+        living = fill(directory.storage, new_blob)
+        await compactor.compact(directory)
+        assert directory.storage.volume_numbers() == [2]
         for seed in living:
             assert await blobs.read(blob(seed, LENGTH)[0], 0, LENGTH) == blob(seed, LENGTH)[1]

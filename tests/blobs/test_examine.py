@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 from mys3d.blobs import record
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.examine import examine, held, position_of, rows_of
 from mys3d.blobs.index import IndexLost
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import SUFFIX
 
 CLUSTER = b"cluster of tests"
 
 
-def test_rows_and_position_are_those_of_the_last_close(open_directory: Callable[[], Directory], new_blob) -> None:  # type: ignore[no-untyped-def]
+def test_rows_and_position_are_those_of_the_last_close(open_directory: Callable[[], VolumeStorage], new_blob) -> None:  # type: ignore[no-untyped-def]
     directory = open_directory()
     blobs = [new_blob(seed) for seed in range(5)]
     directory.commit(blobs)

@@ -6,18 +6,18 @@ from collections.abc import Callable
 import pytest
 
 from mys3d.blobs import compaction, reclaiming
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.record import record_bytes
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB, TIB
 from tests.blobs.goals import calm
 
-Open = Callable[[], Directory]
+Open = Callable[[], VolumeStorage]
 Write = Callable[..., NewBlob]
 
 
-def allocated(directory: Directory) -> int:
+def allocated(directory: VolumeStorage) -> int:
     return sum(path.stat().st_blocks * 512 for path in directory.folder.glob("*.volume"))
 
 

@@ -107,7 +107,7 @@ async def test_a_full_disk_gets_its_space_back_and_keeps_its_floor(
     dead_bytes, before = (len(seeds) - len(living)) * LENGTH, blobs.usage().directories[0]
     assert not before.is_writable
     assert before.reclaimable_bytes == pytest.approx(dead_bytes, rel=0.01)
-    assert await compactor.compact(blobs.depots[0]) is None
+    assert await compactor.compact(blobs.directories[0]) is None
     after = blobs.usage().directories[0]
     assert after.is_writable
     assert after.room_bytes + after.reclaimable_bytes == pytest.approx(before.room_bytes + dead_bytes, abs=64 * KIB)
@@ -142,9 +142,9 @@ async def test_dead_volumes_go_from_a_disk_without_one_free_byte(
     seeds = await fill(blobs, blob)
     forget(blobs, blob, seeds[:60], 100)
     small.other_bytes, disk.write_errno, disk.allocate_errno = SIZE, errno.ENOSPC, errno.ENOSPC
-    await compactor.compact(blobs.depots[0])
-    assert blobs.depots[0].directory.volume_numbers()[0] == 6
-    assert blobs.depots[0].offline is None
+    await compactor.compact(blobs.directories[0])
+    assert blobs.directories[0].storage.volume_numbers()[0] == 6
+    assert blobs.directories[0].offline is None
     await check(blobs, blob, seeds[60:])
 
 
@@ -153,12 +153,12 @@ async def test_a_volume_that_cannot_be_deleted_for_lack_of_room_is_cut_and_delet
 ) -> None:
     forget(blobs, blob, await fill(blobs, blob, 3, 100 * KIB), 100, 100 * KIB)
     disk.unlink_errno = errno.ENOSPC
-    assert "cannot be removed now" in str(await compactor.compact(blobs.depots[0]))
+    assert "cannot be removed now" in str(await compactor.compact(blobs.directories[0]))
     assert (small.folder / "00000001.volume").stat().st_size == 4096
-    await compactor.punch_dead(blobs.depots[0])  # of records that are gone
+    await compactor.punch_dead(blobs.directories[0])  # of records that are gone
     disk.unlink_errno = None
-    assert await compactor.compact(blobs.depots[0]) is None
-    assert blobs.depots[0].directory.volume_numbers() == [3]
+    assert await compactor.compact(blobs.directories[0]) is None
+    assert blobs.directories[0].storage.volume_numbers() == [3]
 
 
 async def test_below_the_floor_nothing_is_copied_and_the_lack_is_named(
@@ -198,7 +198,7 @@ async def test_a_purge_names_what_it_has_to_leave(blobs: BlobStore, small: Small
     living = forget(blobs, blob, await fill(blobs, blob, 4), 50)
     rot(blobs, blob(living[0], LENGTH)[0])
     assert "has damaged blobs" in str((await blobs.reclaim(purges=True))[0])
-    blobs.depots[0].directory.report_fault(verbatim("for the test"))
+    blobs.directories[0].storage.report_fault(verbatim("for the test"))
     assert "is offline" in str((await blobs.reclaim(purges=True))[0])
 
 
@@ -208,7 +208,7 @@ async def test_a_reclaim_does_not_wait_for_the_slow_compaction_in_the_background
     monkeypatch.setattr(limits, "compaction_bytes_per_second", 1)
     monkeypatch.setattr(limits, "compaction_pause_seconds", 3600)
     living = forget(blobs, blob, await fill(blobs, blob, 40), 50)
-    directory, has_copied = blobs.depots[0].directory, trio.Event()
+    directory, has_copied = blobs.directories[0].storage, trio.Event()
     move = directory.move
 
     def noting(moves: list[Any]) -> None:
@@ -217,7 +217,7 @@ async def test_a_reclaim_does_not_wait_for_the_slow_compaction_in_the_background
 
     directory.move = noting
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(blobs._maintenance._compact_each, blobs.depots, None)
+        nursery.start_soon(blobs._maintenance._compact_each, blobs.directories, None)
         await has_copied.wait()
         with trio.fail_after(60):  # the other one rests for a day
             assert await blobs.reclaim(purges=False) == []
@@ -231,17 +231,17 @@ async def test_a_damaged_copy_is_not_held_although_a_full_disk_cannot_mark_it(
     def refuse(*_: object) -> None:
         raise NoRoom("the disk is full")
 
-    (name, data), depot = blob(1), blobs.depots[0]
+    (name, data), directory = blob(1), blobs.directories[0]
     await blobs.put(name, [data], GcEpoch(1))
     rot(blobs, name)
     with monkeypatch.context() as patch:
-        patch.setattr(depot.directory.index, "_write", refuse)
+        patch.setattr(directory.index, "_write", refuse)
         (damaged,) = (await blobs.verify("", 1 << 30)).damaged
-    assert (blobs.holds(name), await blobs.missing([damaged]), depot.lookups.held_among([name])) == (
+    assert (blobs.holds(name), await blobs.missing([damaged]), directory.lookups.held_among([name])) == (
         False,
         [damaged],
         [],
     )
-    assert await depot.lookups.rows_of([(name, name)]) == [(damaged, False)]
+    assert await directory.lookups.rows_of([(name, name)]) == [(damaged, False)]
     await blobs.put(name, [data], GcEpoch(1))
     assert (blobs.holds(name), await blobs.read(name, 0, len(data)), blobs.usage().blobs_count) == (True, data, 1)

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.skipif(not hasattr(os, "RWF_NOWAIT"), reason="every dis
 @pytest.fixture
 async def store(machine) -> AsyncIterator[BlobStore]:
     async with machine.started("abcd") as blobs:
-        await blobs.shards.put([(blobs.depots[shard.number % 4].name, shard) for shard in SHARDS], 1)
+        await blobs.shards.put([(blobs.directories[shard.number % 4].name, shard) for shard in SHARDS], 1)
         yield blobs
 
 
@@ -91,31 +91,31 @@ async def test_a_fault_fails_the_join_and_quarantines_nothing(store, kernel, mon
     def cannot_open(_):
         raise OSError(errno.EMFILE, "Too many open files")
 
-    kernel.cached_count, kernel.has_nowait, depot = 0, has_nowait, store.depots[2]
+    kernel.cached_count, kernel.has_nowait, directory = 0, has_nowait, store.directories[2]
     if fault == "read error":
         kernel.failing = "c"
     elif fault == "bit rot":
-        rot_shard(store, at(SHARDS[2], depot.name))
+        rot_shard(store, at(SHARDS[2], directory.name))
     elif fault in ("no volume", "no file"):
-        monkeypatch.setattr(depot.directory, "pin", cannot_open if fault == "no file" else lambda _: None)
+        monkeypatch.setattr(directory.storage, "pin", cannot_open if fault == "no file" else lambda _: None)
     else:
         other = shard_of(1, 2, len(SHARDS[2].data) + (fault == "other length"))
-        assert depot.forget(record.shard_key(BLOB.digest, 2))
-        await store.shards.put([(depot.name, Shard(BLOB.digest, 2, other.data, other.pieces))], 1)
+        assert directory.forget(record.shard_key(BLOB.digest, 2))
+        await store.shards.put([(directory.name, Shard(BLOB.digest, 2, other.data, other.pieces))], 1)
     assert not await is_joined(store)
-    assert [each.reads.damages_count for each in store.depots] == [0] * 4
-    assert [each for each in store.depots if each.offline] == [depot] * (fault == "read error")
+    assert [each.reads.damages_count for each in store.directories] == [0] * 4
+    assert [each for each in store.directories if each.offline] == [directory] * (fault == "read error")
 
 
 async def test_only_the_disk_that_hangs_counts_as_stalled_and_later_joins_leave_it_alone(machine, store, kernel):
     await abandon_a_join(store, kernel)
     machine.now += limits.disk_stalled_seconds
-    assert [depot.is_stalled() for depot in store.depots] == [False, True, False, False]
+    assert [directory.is_stalled() for directory in store.directories] == [False, True, False, False]
     kernel.calls.clear()
     assert not await is_joined(store)
     assert kernel.calls == []
     kernel.released.set()
-    await until(lambda: not store.depots[1].is_stalled())
+    await until(lambda: not store.directories[1].is_stalled())
     assert await is_joined(store)
 
 
@@ -138,8 +138,8 @@ async def test_blobs_are_still_joined_while_all_threads_for_joins_hang(one_threa
 
 async def test_an_abandoned_join_does_not_read_a_directory_that_was_closed_meanwhile(store, kernel, monkeypatch):
     await abandon_a_join(store, kernel)
-    assert store.depots[1].threads.is_busy()
-    closed, ended = store.depots[2], threading.Event()
+    assert store.directories[1].threads.is_busy()
+    closed, ended = store.directories[2], threading.Event()
     with_reader = closed.reads.with_reader
 
     def watched(*arguments):

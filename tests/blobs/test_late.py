@@ -40,7 +40,7 @@ def mount(machine: Machine, disk: str, name: str) -> None:
 @asynccontextmanager
 async def watching(machine: Machine) -> AsyncIterator[BlobStore]:
     async with machine.started(NAMES, copies_count=1) as blobs, trio.open_nursery() as nursery:
-        nursery.start_soon(take_back_late_disks, blobs._depots)
+        nursery.start_soon(take_back_late_disks, blobs._directories)
         yield blobs
         nursery.cancel_scope.cancel()
 
@@ -59,7 +59,7 @@ async def test_its_blobs_are_served_again_and_its_mount_point_stayed_empty(
         assert [await machine.read(number) for number in range(20)] == [data_of(number) for number in range(20)]
         assert blobs.disks.returned == {str(machine.folder("b"))}
         await blobs.disks.replace(str(machine.folder("b")), str(machine.folder("b")))
-        assert len(blobs.depots) == 3
+        assert len(blobs.directories) == 3
 
 
 async def test_a_disk_at_the_mount_point_of_another_is_not_written_to(machine: Machine) -> None:
@@ -80,13 +80,13 @@ async def test_a_new_directory_of_this_cluster_is_not_the_missing_one(machine: M
         assert [path.name for path in machine.folder("b").iterdir()] == [identity.FILE]
         shutil.rmtree(machine.folder("b"))
         mount(machine, "b", "b")
-        await until(lambda: len(blobs.depots) == 3)
+        await until(lambda: len(blobs.directories) == 3)
 
 
 async def test_a_disk_that_an_operator_has_removed_is_not_awaited(machine: Machine) -> None:
     unmount(machine, "b")
     async with machine.started(NAMES, copies_count=1) as blobs, trio.open_nursery() as nursery:
-        nursery.start_soon(take_back_late_disks, blobs._depots)
+        nursery.start_soon(take_back_late_disks, blobs._directories)
         await blobs.disks.remove(machine.path("b"))
         mount(machine, "b", "b")
     assert sorted(machine.states()) == ["a", "c"]
@@ -96,10 +96,10 @@ async def test_a_disk_that_fails_after_its_return_waits_for_an_operator(machine:
     unmount(machine, "b")
     async with machine.started(NAMES, copies_count=1) as blobs:
         mount(machine, "b", "b")
-        await take_back_late_disks(blobs._depots)
+        await take_back_late_disks(blobs._directories)
         take_offline(blobs.disks, machine.path("b"), "its sync failed")
         await blobs.disks.release_failed()
-        await take_back_late_disks(blobs._depots)
+        await take_back_late_disks(blobs._directories)
         assert ("its sync failed" in machine.states()["b"], blobs.disks.returned) == (True, set())
 
 
@@ -114,5 +114,5 @@ async def test_a_disk_that_is_mounted_while_the_others_are_opened_is_taken_back_
     unmount(machine, "a")
     monkeypatch.setattr(machine, "disk_of", mount_at_the_last)
     async with watching(machine) as blobs:
-        assert blobs._depots.absent.in_state(State.LATE) == [machine.folder("a")]
+        assert blobs._directories.absent.in_state(State.LATE) == [machine.folder("a")]
         await until(lambda: blobs.disks.returned)

@@ -17,7 +17,7 @@ async def test_the_store_compacts_by_itself_and_reads_go_on(
     open_store: Callable[[], BlobStore], blob: Build, new_blob: Write, autojump_clock: object
 ) -> None:
     async with open_store() as blobs:
-        directory = blobs.depots[0].directory
+        directory = blobs.directories[0].storage
         living = fill(directory, new_blob)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(blobs.maintain)
@@ -41,7 +41,7 @@ async def test_compaction_waits_for_the_window_and_does_not_rest_in_it(
         return trio.current_time() < opens_at
 
     async with open_store() as blobs, trio.open_nursery() as nursery:
-        directory = blobs.depots[0].directory
+        directory = blobs.directories[0].storage
         fill(directory, new_blob)
         nursery.start_soon(blobs.maintain, compaction.Hours(must_wait, lambda: trio.current_time() >= opens_at))
         await trio.sleep_until(opens_at - 1)

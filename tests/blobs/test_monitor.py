@@ -5,14 +5,14 @@ from collections.abc import Callable
 import pytest
 
 from mys3d.blobs.direct import Appender
-from mys3d.blobs.directory import Directory
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.disks.states import Event, State
 from mys3d.errors import Unavailable
 from mys3d.messages import verbatim
 
 
 def test_a_failed_disk_is_not_put_back_in_service_by_a_new_index(
-    open_directory: Callable[[], Directory], new_blob, monkeypatch
+    open_directory: Callable[[], VolumeStorage], new_blob, monkeypatch
 ) -> None:  # type: ignore[no-untyped-def]
     directory = open_directory()
 

@@ -10,11 +10,11 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import opening
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Index, IndexStuck, Position
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.model.digest import Digest
 
-Open = Callable[[], Directory]
+Open = Callable[[], VolumeStorage]
 Write = Callable[..., NewBlob]
 Build = Callable[..., tuple[Digest, bytes]]
 

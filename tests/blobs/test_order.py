@@ -89,7 +89,7 @@ async def test_ranges_of_copies_are_sorted_joined_and_cut_to_what_is_verified(tm
 )
 async def test_only_the_shards_that_a_read_takes_are_read_ahead(tmp_path, lost, start, counts):
     async with hard_disks(tmp_path).started("abc") as blobs:
-        placed = [(blobs.depots[number // 4].name, shard_of(0, number)) for number in range(12)]
+        placed = [(blobs.directories[number // 4].name, shard_of(0, number)) for number in range(12)]
         await blobs.shards.put(placed, EPOCH)
         for number in lost:
             assert blobs.shards.forget(at(placed[number][1], placed[number][0]), EPOCH)
@@ -105,14 +105,14 @@ async def test_only_the_shards_that_a_read_takes_are_read_ahead(tmp_path, lost, 
 async def test_a_shard_that_was_added_later_does_not_move_the_position_of_its_blob(tmp_path):
     async with hard_disks(tmp_path).started("a", 1) as blobs:
         for number in (5, 0):
-            await blobs.shards.put([(blobs.depots[0].name, shard_of(0, number))], EPOCH)
+            await blobs.shards.put([(blobs.directories[0].name, shard_of(0, number))], EPOCH)
         assert (await blobs.order.positions([CODED.digest]))[0].start == record.RECORDS_START
 
 
 async def test_a_long_range_is_requested_in_steps(tmp_path, monkeypatch):
     monkeypatch.setattr(limits, "read_ahead_step_bytes", RECORD_BYTES + 16)
     async with hard_disks(tmp_path).started("a", 1) as blobs:
-        await blobs.shards.put([(blobs.depots[0].name, shard_of(0, number)) for number in range(2)], EPOCH)
+        await blobs.shards.put([(blobs.directories[0].name, shard_of(0, number)) for number in range(2)], EPOCH)
         with noting_read_ahead() as requests:
             await blobs.order.read_shards_ahead([CODED.digest])
     start, middle = record.RECORDS_START, record.RECORDS_START + RECORD_BYTES + 16

@@ -15,7 +15,7 @@ async def test_only_the_verified_bytes_of_the_named_blob_are_returned(
     (digest, data), (other, _) = blob(1, 200_000), blob(2, 200_000)
     async with open_store() as blobs:
         await blobs.put(digest, [data], 1)
-        location, volume = blobs.locations.locate(digest), next(blobs.depots[0].directory.folder.glob("*.volume"))
+        location, volume = blobs.locations.locate(digest), next(blobs.directories[0].folder.glob("*.volume"))
         assert blobs.locations.locate(other) is None
     reader = OutsideReader()
     assert await reader.read(digest, location, 70_000, 999_999) == data[70_000:]

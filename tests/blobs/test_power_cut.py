@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import measure
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.model.digest import digest_of
 from tests.blobs.sharded import check_written, seeds_before_a_kill
@@ -34,7 +34,7 @@ def test_no_power_cut_loses_what_was_acknowledged(disk: LoopDisk, kill_writer: C
     for cut in range(15):
         acknowledged.update(kill_writer(1 + cut * 67 % 400, disk.folder / "blobs", cut))
         disk.cut_power()
-        directory = Directory(disk.folder / "blobs", b"cluster of tests", DiskCalls(), measure)
+        directory = VolumeStorage(disk.folder / "blobs", b"cluster of tests", DiskCalls(), measure)
         reader = Reader(directory)
         for data in acknowledged:
             place = directory.index.find(digest_of(data))

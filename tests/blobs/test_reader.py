@@ -12,9 +12,9 @@ import pytest
 from mys3d import limits
 from mys3d.blobs import reader as reader_module
 from mys3d.blobs import record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.errors import Damaged
 from mys3d.model.digest import Digest
 from tests.harness.waiting import eventually
@@ -30,18 +30,18 @@ def tmp_path(disk_path: Path) -> Path:
 
 
 @pytest.fixture
-def directory(open_directory: Callable[[], Directory]):
+def directory(open_directory: Callable[[], VolumeStorage]):
     opened = open_directory()
     yield opened
     opened.close()
 
 
 @pytest.fixture
-def reader(directory: Directory) -> Reader:
+def reader(directory: VolumeStorage) -> Reader:
     return Reader(directory)
 
 
-def flip(directory: Directory, offset: int, bit: int) -> None:
+def flip(directory: VolumeStorage, offset: int, bit: int) -> None:
     fd = directory.shelf[1].fd
     byte = os.pread(fd, 1, offset)[0] ^ 1 << bit
     os.pwrite(fd, bytes([byte]), offset)
@@ -57,7 +57,7 @@ def held(reader: Reader, name: Digest, place: Place, start: int, stop: int):
 
 
 def test_a_cached_read_and_a_waiting_read_return_the_same(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build
 ) -> None:
     name, data = blob(1, 3 * STRETCH)
     directory.commit([new_blob(1, 3 * STRETCH)])
@@ -69,7 +69,7 @@ def test_a_cached_read_and_a_waiting_read_return_the_same(
 
 
 def test_bytes_that_are_not_in_memory_are_read_in_a_thread(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build
 ) -> None:
     directory.commit([new_blob(1, limits.MIB)])
     name, data = blob(1, limits.MIB)
@@ -87,7 +87,7 @@ def test_bytes_that_are_not_in_memory_are_read_in_a_thread(
 
 @pytest.mark.parametrize("length", [200, STRETCH + 100])
 def test_no_flipped_bit_is_ever_served(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build, length: int
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build, length: int
 ) -> None:
     directory.commit([new_blob(1, length)])
     name, _ = blob(1, length)
@@ -106,7 +106,7 @@ def test_no_flipped_bit_is_ever_served(
 
 
 def test_a_damaged_stretch_affects_only_ranges_that_overlap_it(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build
 ) -> None:
     length = 4 * STRETCH
     directory.commit([new_blob(1, length)])
@@ -122,7 +122,7 @@ def test_a_damaged_stretch_affects_only_ranges_that_overlap_it(
 
 
 def test_a_row_that_points_to_another_blob_is_damage(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build
 ) -> None:
     directory.commit([new_blob(1), new_blob(2)])
     other = directory.index.find(blob(2)[0])
@@ -132,7 +132,7 @@ def test_a_row_that_points_to_another_blob_is_damage(
 
 
 def test_a_row_that_points_beyond_the_volume_is_damage(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build
 ) -> None:
     directory.commit([new_blob(1)])
     place = directory.index.find(blob(1)[0])
@@ -144,7 +144,7 @@ def test_a_row_that_points_beyond_the_volume_is_damage(
 
 
 def test_a_file_system_without_nowait_reads_is_tried_once(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(*_: object) -> int:
         raise OSError(errno.EOPNOTSUPP, "not supported")
@@ -159,7 +159,7 @@ def test_a_file_system_without_nowait_reads_is_tried_once(
 
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENODEV, errno.ESTALE, errno.EUCLEAN])
 def test_a_read_error_is_damage_and_takes_the_directory_offline(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch, number: int
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch, number: int
 ) -> None:
     def fail(*_: object) -> int:
         raise OSError(number, os.strerror(number))
@@ -174,7 +174,7 @@ def test_a_read_error_is_damage_and_takes_the_directory_offline(
 
 
 def test_a_bit_that_flips_once_in_memory_is_not_damage(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory.commit([new_blob(1, 3 * STRETCH)])
     name, data = blob(1, 3 * STRETCH)
@@ -198,7 +198,7 @@ PIECE = limits.read_piece_bytes
 
 
 @pytest.fixture
-def large(directory: Directory, reader: Reader, new_blob: Write, blob: Build):
+def large(directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build):
     """A cached blob of four pieces: its digest, its bytes, and a function that reads a piece."""
     directory.commit([new_blob(1, 4 * PIECE)])
     name, data = blob(1, 4 * PIECE)
@@ -215,7 +215,7 @@ def large(directory: Directory, reader: Reader, new_blob: Write, blob: Build):
 
 
 def test_a_read_from_the_disk_reuses_a_buffer_only_when_its_view_is_gone(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build
 ) -> None:
     directory.commit([new_blob(1, 2 * PIECE)])
     name, data = blob(1, 2 * PIECE)
@@ -239,7 +239,7 @@ def test_a_view_of_a_piece_stays_as_it_is_while_others_are_read(large) -> None:
 
 
 def test_a_flipped_bit_in_a_later_piece_is_found_with_the_cached_header(
-    large, directory: Directory, reader: Reader
+    large, directory: VolumeStorage, reader: Reader
 ) -> None:
     name, data, place, read = large
     assert read(0) == data[:PIECE]
@@ -251,7 +251,7 @@ def test_a_flipped_bit_in_a_later_piece_is_found_with_the_cached_header(
     assert read(2) == data[2 * PIECE : 3 * PIECE]
 
 
-def test_a_cached_header_is_used_only_while_its_blob_is_read(large, directory: Directory, reader: Reader) -> None:
+def test_a_cached_header_is_used_only_while_its_blob_is_read(large, directory: VolumeStorage, reader: Reader) -> None:
     name, data, place, read = large
     assert read(1) == data[PIECE : 2 * PIECE]
     flip(directory, place.offset + 70, 1)
@@ -263,7 +263,7 @@ def test_a_cached_header_is_used_only_while_its_blob_is_read(large, directory: D
         reader.read_waiting(name, place, 2 * PIECE, 3 * PIECE)
 
 
-def test_a_scrub_does_not_use_cached_headers(large, directory: Directory, reader: Reader) -> None:
+def test_a_scrub_does_not_use_cached_headers(large, directory: VolumeStorage, reader: Reader) -> None:
     name, _, place, read = large
     read(0)
     flip(directory, place.offset + 70, 1)
@@ -272,7 +272,7 @@ def test_a_scrub_does_not_use_cached_headers(large, directory: Directory, reader
 
 
 def test_the_number_of_cached_headers_is_limited(
-    directory: Directory, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch
+    directory: VolumeStorage, reader: Reader, new_blob: Write, blob: Build, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limits, "headers_kept_max", 2)
     directory.commit([new_blob(seed, 2 * PIECE) for seed in range(5)])
@@ -285,7 +285,7 @@ def test_the_number_of_cached_headers_is_limited(
 
 
 def test_a_record_that_shares_its_page_is_dropped_from_the_cache_too(
-    directory: Directory, reader: Reader, new_blob: Write
+    directory: VolumeStorage, reader: Reader, new_blob: Write
 ) -> None:
     """Otherwise a bit that flipped in memory is read twice, and costs a copy that is right on the disk."""
     blobs = [new_blob(seed, 500) for seed in range(30)]

@@ -4,8 +4,8 @@ import errno
 import shutil
 
 from mys3d.blobs import reclaiming
-from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.reader import Reader
+from mys3d.blobs.storage import NewBlob
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import digest_of
 from tests.blobs.test_forget import Build, Crash, Open, Write, allocated

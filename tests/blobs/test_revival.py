@@ -38,7 +38,7 @@ async def test_a_broken_index_is_rebuilt_and_every_blob_is_held_again(
                 is_back.set()
 
         blobs.subscribe_losses(listen)
-        break_index(blobs.depots[0].directory)
+        break_index(blobs.directories[0].storage)
         assert not blobs.holds(blob(0)[0])
         async with trio.open_nursery() as nursery:
             nursery.start_soon(blobs.maintain)
@@ -60,7 +60,7 @@ async def test_an_index_that_lacked_file_descriptors_is_reopened_as_soon_as_poss
             await blobs.put(blob(seed)[0], [blob(seed)[1]], EPOCH)
         with no_descriptors():
             with pytest.raises(IndexStuck):
-                blobs.depots[0].directory.index.flush()
+                blobs.directories[0].index.flush()
             with pytest.raises(Unavailable):
                 await blobs.put(blob(98)[0], [blob(98)[1]], EPOCH)
             assert await blobs.read(blob(1)[0], 0, 4096) == blob(1)[1]
@@ -69,7 +69,7 @@ async def test_an_index_that_lacked_file_descriptors_is_reopened_as_soon_as_poss
             assert "Too many open files" in blobs.usage().directories[0].offline
         with trio.move_on_after(2 * limits.reclaim_seconds):
             await blobs.maintain()
-        assert not list(blobs.depots[0].directory.folder.glob("index.lost"))
+        assert not list(blobs.directories[0].folder.glob("index.lost"))
         for seed in range(20):
             assert await blobs.read(blob(seed)[0], 0, 4096) == blob(seed)[1]
         await blobs.put(blob(99)[0], [blob(99)[1]], EPOCH)
@@ -80,9 +80,9 @@ async def test_an_index_that_lacked_file_descriptors_is_reopened_as_soon_as_poss
 async def test_no_touch_counts_as_old_after_its_row_was_lost(open_store: Open, blob: Build, break_index: Break) -> None:
     async with open_store() as blobs:
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
-        break_index(blobs.depots[0].directory)
+        break_index(blobs.directories[0].storage)
         assert not blobs.holds(blob(1)[0])
-        await blobs._depots.reopen_some()
+        await blobs._directories.reopen_some()
         assert blobs.holds(blob(1)[0])
         assert blobs.touched(blob(1)[0]) == EPOCH
 
@@ -92,7 +92,7 @@ async def test_an_index_that_breaks_in_a_write_takes_the_directory_offline(
 ) -> None:
     async with open_store() as blobs:
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
-        directory = blobs.depots[0].directory
+        directory = blobs.directories[0].storage
         get = directory.index._get
         break_index(directory)
         directory.index._get = get  # what is cached can still be read
@@ -107,13 +107,13 @@ async def test_a_directory_whose_disk_failed_is_not_opened_again(
 ) -> None:
     async with open_store() as blobs:
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
-        depot = blobs.depots[0]
-        depot.directory.report_fault(verbatim("its sync failed"))
-        break_index(depot.directory)
+        directory = blobs.directories[0]
+        directory.storage.report_fault(verbatim("its sync failed"))
+        break_index(directory.storage)
         assert await blobs.read(blob(1)[0], 0, 10) is None
         with trio.move_on_after(10 * limits.reclaim_seconds):
             await blobs.maintain()
-        assert blobs.depots == [depot]
+        assert blobs.directories == [directory]
 
 
 async def test_a_directory_whose_index_cannot_be_rebuilt_stays_out_of_service(
@@ -122,13 +122,13 @@ async def test_a_directory_whose_index_cannot_be_rebuilt_stays_out_of_service(
     name, data = blob(1)
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
-        break_index(blobs.depots[0].directory)
+        break_index(blobs.directories[0].storage)
         assert not blobs.holds(name)
-        for path in blobs.depots[0].directory.folder.glob("*.volume"):
+        for path in blobs.directories[0].folder.glob("*.volume"):
             path.rename(path.with_suffix(".away"))
             path.mkdir()
-        await blobs._depots.reopen_some()
-        assert blobs.depots == []
+        await blobs._directories.reopen_some()
+        assert blobs.directories == []
         assert "directory" in blobs.usage().directories[0].offline
         assert await blobs.read(name, 0, 10) is None
         with pytest.raises(Unavailable):
@@ -139,7 +139,7 @@ async def test_usage_shows_that_a_directory_was_reopened(open_store: Open, blob:
     async with open_store() as blobs:
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
         before = blobs.usage().entered_at
-        break_index(blobs.depots[0].directory)
+        break_index(blobs.directories[0].storage)
         assert not blobs.holds(blob(1)[0])
-        await blobs._depots.reopen_some()
+        await blobs._directories.reopen_some()
         assert blobs.usage().entered_at == blobs.usage().entered_at != before

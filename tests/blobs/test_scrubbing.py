@@ -13,14 +13,14 @@ from tests.blobs.sharded import at, rot_shard, shard_of
 COUNT = 6
 
 
-async def put_shards(blobs: BlobStore, seeds=range(COUNT), depots=None) -> None:
+async def put_shards(blobs: BlobStore, seeds=range(COUNT), directories=None) -> None:
     """Two shards of each blob on each disk."""
     for seed in seeds:
         placed = [
-            (depot.name, shard_of(seed, 2 * index + half))
-            for index, depot in enumerate(blobs.depots)
+            (directory.name, shard_of(seed, 2 * index + half))
+            for index, directory in enumerate(blobs.directories)
             for half in range(2)
-            if depots is None or depot in depots
+            if directories is None or directory in directories
         ]
         await blobs.shards.put(placed, EPOCH)
 
@@ -55,7 +55,7 @@ async def test_a_round_that_is_resumed_after_a_restart_reads_the_rest(tmp_path):
         await put_shards(blobs, range(3, COUNT))
         first = await blobs.verify("", 1)
     async with machine.started("cba") as blobs:
-        rotten = at(shard_of(4, 5), machine.depot("c").name)
+        rotten = at(shard_of(4, 5), machine.directory("c").name)
         rot_shard(blobs, rotten)
         steps = [first, *await steps_from(blobs, first.after)]
     assert sum(step.blobs_count for step in steps) == 6 * COUNT + 2 * 9
@@ -66,8 +66,8 @@ async def test_a_round_that_is_resumed_after_a_restart_reads_the_rest(tmp_path):
 async def test_disks_with_other_orders_are_read_completely(tmp_path, monkeypatch):
     monkeypatch.setattr(limits, "scrub_follow_factor", 1)
     async with hard_disks(tmp_path).started("abc") as blobs:
-        for depot, seeds in zip(blobs.depots, (range(6), range(5, -1, -1), (3, 4, 5, 0, 1, 2)), strict=True):
-            await put_shards(blobs, seeds, [depot])
+        for directory, seeds in zip(blobs.directories, (range(6), range(5, -1, -1), (3, 4, 5, 0, 1, 2)), strict=True):
+            await put_shards(blobs, seeds, [directory])
         read = [each for step in await steps_from(blobs, "") for each in step.shards]
     assert len(read) == len(set(read)) == 6 * COUNT
 
@@ -76,12 +76,16 @@ async def test_the_others_go_on_where_they_were_when_the_first_disk_fails(tmp_pa
     async with hard_disks(tmp_path).started("abc") as blobs:
         await put_shards(blobs)
         after = (await blobs.verify("", 1)).after
-        take_offline(blobs.disks, str(min(blobs.depots, key=lambda depot: depot.id).directory.folder), "for the test")
+        take_offline(
+            blobs.disks,
+            str(min(blobs.directories, key=lambda directory: directory.id).folder),
+            "for the test",
+        )
         assert shapes(await steps_from(blobs, after)) == [(1, 4)] * (COUNT - 1)
 
 
 async def test_a_cursor_of_release_0_12_continues_in_its_directory(tmp_path):
     async with hard_disks(tmp_path).started("abc") as blobs:
         await put_shards(blobs)
-        second = sorted(depot.id for depot in blobs.depots)[1]
+        second = sorted(directory.id for directory in blobs.directories)[1]
         assert shapes(await steps_from(blobs, cursor_of(second, 0, 0))) == [(1, 4)] * COUNT

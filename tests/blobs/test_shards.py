@@ -9,8 +9,8 @@ from dataclasses import dataclass
 import pytest
 
 from mys3d.blobs import record
-from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.index import NoRoom
+from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.volume import Volume
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged, Unavailable
@@ -46,10 +46,10 @@ async def it(request, machine) -> AsyncIterator[Subject]:
         yield Subject(fake, fake.shards, a, b, fake.shards.damage, lambda: fake.shards.fail(a))
         return
     async with machine.started("ab") as blobs:
-        first, second = blobs.depots
+        first, second = blobs.directories
 
         def fail() -> None:
-            first.directory.report_fault(verbatim("its disk has failed"))
+            first.storage.report_fault(verbatim("its disk has failed"))
             blobs.usage()
 
         yield Subject(blobs, blobs.shards, first.name, second.name, lambda where: rot_shard(blobs, where), fail)
@@ -182,13 +182,13 @@ async def test_a_quarantine_that_cannot_be_recorded_is_refused(machine, monkeypa
         raise NoRoom("the disk is full")
 
     async with machine.started("ab") as blobs:
-        depot = blobs.depots[0]
-        await blobs.shards.put([(depot.name, ONE)], 1)
+        directory = blobs.directories[0]
+        await blobs.shards.put([(directory.name, ONE)], 1)
         (judged,) = await blobs.shards.fingerprints(ONE.digest)
-        monkeypatch.setattr(depot.directory.index, "quarantine", refuse)
+        monkeypatch.setattr(directory.index, "quarantine", refuse)
         with pytest.raises(Unavailable, match="could not be quarantined"):
             await blobs.shards.quarantine(judged)
-        depot.directory.report_fault(verbatim("its disk has failed"))
+        directory.storage.report_fault(verbatim("its disk has failed"))
         with pytest.raises(Unavailable, match="its disk has failed"):
             await blobs.shards.quarantine(judged)
 
@@ -200,13 +200,13 @@ async def test_a_rebuilt_index_prefers_the_shard_that_replaced_a_wrong_one(machi
     monkeypatch.setattr(Volume, "punch", refuse)
     wrong = NewBlob(ONE.digest, (TWO.data,), len(TWO.data), 1, record.SHARD, TWO.pieces)
     async with machine.started("a") as blobs:
-        (depot,) = blobs.depots
-        await blobs.shards.put([(depot.name, Shard(ONE.digest, 0, TWO.data, TWO.pieces))], 1)
-        place = depot.lookups.find(wrong.key)
+        (directory,) = blobs.directories
+        await blobs.shards.put([(directory.name, Shard(ONE.digest, 0, TWO.data, TWO.pieces))], 1)
+        place = directory.lookups.find(wrong.key)
         await blobs.shards.quarantine(*await blobs.shards.fingerprints(ONE.digest))
-        await blobs.shards.put([(depot.name, ONE)], 1)
-        depot.directory.move([(wrong, place)])  # a compaction that had read it before
-    shutil.rmtree(depot.directory.folder / "index")
+        await blobs.shards.put([(directory.name, ONE)], 1)
+        directory.storage.move([(wrong, place)])  # a compaction that had read it before
+    shutil.rmtree(directory.folder / "index")
     async with machine.started("a") as blobs:
         assert await blobs.shards.read_whole(ONE.digest, 0) == ONE
 
@@ -214,10 +214,10 @@ async def test_a_rebuilt_index_prefers_the_shard_that_replaced_a_wrong_one(machi
 async def test_a_rebuilt_index_does_not_bring_back_a_wrong_shard(machine):
     before, after = shard_of(2, 0), shard_of(3, 0)
     async with machine.started("a") as blobs:
-        (depot,) = blobs.depots
+        (directory,) = blobs.directories
         for shard in (before, Shard(ONE.digest, 0, TWO.data, TWO.pieces), after):
-            await blobs.shards.put([(depot.name, shard)], 1)
+            await blobs.shards.put([(directory.name, shard)], 1)
         await blobs.shards.quarantine(*await blobs.shards.fingerprints(ONE.digest))
-    shutil.rmtree(depot.directory.folder / "index")
+    shutil.rmtree(directory.folder / "index")
     async with machine.started("a") as blobs:
         assert [await blobs.shards.read_whole(each.digest, 0) for each in (before, ONE, after)] == [before, None, after]

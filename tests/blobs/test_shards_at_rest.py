@@ -14,8 +14,8 @@ import trio.testing
 
 from mys3d import limits
 from mys3d.blobs import examine, identity, index_ranges, reclaiming, record
-from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.outside import OutsideReader
+from mys3d.blobs.storage import NewBlob
 from mys3d.errors import Damaged, Unavailable
 from mys3d.filesystem import format_numbers
 from mys3d.limits import KIB, MIB
@@ -105,7 +105,7 @@ async def test_a_large_put_is_written_directly_and_with_the_given_digests(open_s
     shards = [shard_of(1, number, 512 * KIB) for number in range(3)]
     shards[2] = msgspec.structs.replace(shards[2], pieces=shards[0].pieces)  # its bytes changed after it was encoded
     async with open_store() as blobs:
-        await blobs.shards.put([(blobs.depots[0].name, shard) for shard in shards], 1)
+        await blobs.shards.put([(blobs.directories[0].name, shard) for shard in shards], 1)
         direct = [size for offset, size in disk.written if size > 4096 and offset % 4096 == size % 4096 == 0]
         assert sum(direct) > 3 * 500 * KIB
         with pytest.raises(Damaged):
@@ -123,12 +123,12 @@ async def test_a_large_put_is_written_directly_and_with_the_given_digests(open_s
 async def test_what_is_no_shard_is_refused(change, open_store):
     async with open_store() as blobs:
         with pytest.raises(Unavailable, match="expected a shard"):
-            await blobs.shards.put([(blobs.depots[0].name, msgspec.structs.replace(ONE, **change))], 1)
+            await blobs.shards.put([(blobs.directories[0].name, msgspec.structs.replace(ONE, **change))], 1)
 
 
 async def test_compaction_keeps_shards_with_their_touch_and_a_purge_leaves_nothing(open_store, tmp_path):
     async with open_store() as blobs:
-        here = blobs.depots[0].name
+        here = blobs.directories[0].name
         await blobs.shards.put([(here, ONE), (here, TWO)], 4)
         assert blobs.shards.forget(at(TWO, here), 4)
         assert await blobs.reclaim(purges=True) == []
@@ -142,7 +142,7 @@ async def test_compaction_keeps_shards_with_their_touch_and_a_purge_leaves_nothi
 async def test_the_scrub_finds_damage_and_the_directory_stays_in_service(machine):
     shards = [shard_of(1, number) for number in range(5)]
     async with machine.started("abc") as blobs:
-        here, heard, damaged, cursor = machine.depot("a").name, machine.suspicions(), [], ""
+        here, heard, damaged, cursor = machine.directory("a").name, machine.suspicions(), [], ""
         await blobs.shards.put([(here, shard) for shard in shards], 1)
         for shard in shards[1:]:
             rot_shard(blobs, at(shard, here), in_header=shard.number % 2 == 0)
@@ -159,8 +159,8 @@ async def test_the_scrub_finds_damage_and_the_directory_stays_in_service(machine
 
 async def test_a_stopped_directory_is_examined_listed_and_read(open_store, tmp_path):
     async with open_store() as blobs:
-        await blobs.shards.put([(blobs.depots[0].name, shard) for shard in (ONE, TWO)], 1)
-        rot_shard(blobs, at(TWO, blobs.depots[0].name))
+        await blobs.shards.put([(blobs.directories[0].name, shard) for shard in (ONE, TWO)], 1)
+        rot_shard(blobs, at(TWO, blobs.directories[0].name))
     folder, bad, bad_shards = tmp_path / "blobs", set(), set()
     (fault,) = examine.examine(folder, CLUSTER, bad, bad_shards)
     assert fault.startswith(f"shard 9 of blob {TWO.digest.hex()}") and not bad
@@ -174,7 +174,7 @@ async def test_a_stopped_directory_is_examined_listed_and_read(open_store, tmp_p
 
 async def test_a_cancelled_put_is_reported_and_a_joined_one_keeps_its_touch(machine):
     async with machine.started("ab") as blobs:
-        here, written = machine.depot("a").name, []
+        here, written = machine.directory("a").name, []
         blobs.subscribe_writes(written.append)
         machine.hanging["a"] = threading.Event()
         async with trio.open_nursery() as nursery:
@@ -194,7 +194,7 @@ async def test_a_cancelled_put_is_reported_and_a_joined_one_keeps_its_touch(mach
 
 async def test_a_hung_disk_ends_a_put_and_what_the_put_counts_on_is_not_forgotten(machine):
     async with machine.started("ab") as blobs:
-        a, b = (depot.name for depot in blobs.depots)
+        a, b = (directory.name for directory in blobs.directories)
         await blobs.shards.put([(b, TWO)], 1)
         machine.hanging["a"] = threading.Event()
 
@@ -204,7 +204,9 @@ async def test_a_hung_disk_ends_a_put_and_what_the_put_counts_on_is_not_forgotte
 
         async with trio.open_nursery() as nursery:
             nursery.start_soon(put)
-            await until(lambda: machine.waiting and blobs.shards.holds(at(ONE, b)) and not machine.depot("b").writing())
+            await until(
+                lambda: machine.waiting and blobs.shards.holds(at(ONE, b)) and not machine.directory("b").writing()
+            )
             assert not blobs.shards.forget(at(TWO, b), 1) and not blobs.shards.forget(at(ONE, b), 1)
             machine.now += limits.disk_hung_seconds
         await put()
@@ -214,12 +216,12 @@ async def test_a_hung_disk_ends_a_put_and_what_the_put_counts_on_is_not_forgotte
 async def test_a_hung_read_ends(machine, monkeypatch):
     monkeypatch.setattr(limits, "disk_hung_seconds", 0.01)
     async with machine.started("a") as blobs:
-        depot, answers = blobs.depots[0], threading.Event()
-        await blobs.shards.put([(depot.name, ONE)], 1)
-        depot.reads._verified_shards.discard(new(ONE).key)
-        depot.reads.reader.nowait, depot.reads.reader.read_with_header = False, lambda *_: [answers.wait()] * 2
+        directory, answers = blobs.directories[0], threading.Event()
+        await blobs.shards.put([(directory.name, ONE)], 1)
+        directory.reads._verified_shards.discard(new(ONE).key)
+        directory.reads.reader.nowait, directory.reads.reader.read_with_header = False, lambda *_: [answers.wait()] * 2
         try:
-            assert await blobs.shards.have([at(ONE, depot.name)], 1) == (False,)
+            assert await blobs.shards.have([at(ONE, directory.name)], 1) == (False,)
             with pytest.raises(Unavailable, match="does not answer"):
                 await blobs.shards.read(ONE.digest, 0, 0, 1)
         finally:
@@ -229,7 +231,7 @@ async def test_a_hung_read_ends(machine, monkeypatch):
 async def test_too_many_touches_protect_every_shard_of_their_partition_and_no_copy(machine, monkeypatch):
     monkeypatch.setattr(limits, "touched_blobs_max", 1)
     async with machine.started("a") as blobs:
-        here, idle = blobs.depots[0].name, shard_of(1, 5)
+        here, idle = blobs.directories[0].name, shard_of(1, 5)
         await machine.put(1, touch=1)
         await blobs.shards.put([(here, ONE), (here, TWO), (here, idle)], 1)
         await blobs.shards.have([at(ONE, here), at(TWO, here)], 2)
@@ -239,18 +241,18 @@ async def test_too_many_touches_protect_every_shard_of_their_partition_and_no_co
 
 async def test_a_rebuilt_index_keeps_its_shards_touched(machine, break_index):
     async with machine.started("ab") as blobs:
-        here, heard = machine.depot("a").name, []
+        here, heard = machine.directory("a").name, []
         await blobs.shards.put([(here, ONE)], 5)
         blobs.subscribe_writes(heard.append)
-        break_index(machine.depot("a").directory)
+        break_index(machine.directory("a").storage)
         assert blobs.shards.records_of(ONE.digest) == []
-        await blobs._depots.reopen_some()
+        await blobs._directories.reopen_some()
         assert heard == [None] and blobs.shards.holds(at(ONE, here)) and not blobs.shards.forget(at(ONE, here), 4)
 
 
 async def test_a_full_disk_and_the_capacity_refuse_shards(machine):
     async with machine.started("ab", capacity_bytes=200_000) as blobs:
-        a, b = (depot.name for depot in blobs.depots)
+        a, b = (directory.name for directory in blobs.directories)
         machine.full = {"a"}
         with pytest.raises(Unavailable, match="too little free space"):
             await blobs.shards.put([(a, ONE), (b, TWO)], 1)
@@ -262,7 +264,7 @@ async def test_a_full_disk_and_the_capacity_refuse_shards(machine):
 
 async def test_a_failed_directory_is_read_and_an_absent_one_has_its_id(machine):
     async with machine.started("ab") as blobs:
-        names = [depot.name for depot in blobs.depots]
+        names = [directory.name for directory in blobs.directories]
         await blobs.shards.put([(names[0], ONE)], 1)
         take_offline(blobs.disks, machine.path("a"), "for the test")
         assert await blobs.shards.read_whole(ONE.digest, 0) == ONE
@@ -274,7 +276,7 @@ async def test_a_failed_directory_is_read_and_an_absent_one_has_its_id(machine):
 
 async def test_a_leaving_directory_takes_shards_and_stays_until_they_are_gone(machine):
     async with machine.started("ab", 1) as blobs:
-        here, path = machine.depot("a").name, str(machine.folder("a"))
+        here, path = machine.directory("a").name, str(machine.folder("a"))
         await blobs.disks.remove(path)
         await blobs.shards.put([(here, ONE)], 1)
         assert await blobs.disks.compare([partition_of(ONE.digest)], unreferenced) == []
@@ -284,7 +286,7 @@ async def test_a_leaving_directory_takes_shards_and_stays_until_they_are_gone(ma
 
 async def test_a_removal_needs_no_room_for_shards_because_they_may_go_to_other_nodes(machine):
     async with machine.started("abc", 2) as blobs:
-        a, b, _ = blobs.depots
+        a, b, _ = blobs.directories
         await blobs.shards.put([(b.name, ONE), (b.name, TWO)], 1)
         machine.full = {"c"}
         blobs.disks.check_removal(machine.path("a"))  # the shards that stay are no copies that need two disks

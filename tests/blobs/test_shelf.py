@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from mys3d.blobs import volume
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.record import VolumeHeader
 from mys3d.blobs.shelf import Shelf
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.limits import MIB
 
 Scarce = Callable[[], AbstractContextManager[None]]
@@ -97,8 +97,8 @@ def test_a_directory_with_more_volumes_than_files_is_read_written_and_opened_aga
     disk,
     new_blob,  # type: ignore[no-untyped-def]
 ) -> None:
-    def opened() -> Directory:
-        return Directory(tmp_path / "blobs", bytes(16), disk.calls(), disk.space, volumes_open_max=2)
+    def opened() -> VolumeStorage:
+        return VolumeStorage(tmp_path / "blobs", bytes(16), disk.calls(), disk.space, volumes_open_max=2)
 
     directory = opened()
     for seed in range(14):  # volumes of 8 MiB: three blobs each

@@ -164,7 +164,7 @@ async def test_what_a_killed_process_acknowledged_is_held(
         for data in written:
             assert await blobs.read(digest_of(data), 0, len(data)) == data
         assert blobs.usage().blobs_count >= len(written)
-        assert blobs.depots[0].directory.gaps_count == 0
+        assert blobs.directories[0].storage.gaps_count == 0
 
 
 async def test_a_record_that_replaces_a_damaged_one_keeps_its_touch(open_store, blob, rot) -> None:

@@ -15,7 +15,7 @@ import pytest
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.serving import compactor
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Damaged, Unavailable
@@ -52,11 +52,11 @@ class Storm:
     async def close(self) -> None:
         await self.store.__aexit__(None, None, None)
 
-    def serving(self) -> dict[str, Depot]:
-        return {depot.directory.folder.name: depot for depot in self.store.depots if depot.offline is None}
+    def serving(self) -> dict[str, BlobDirectory]:
+        return {directory.folder.name: directory for directory in self.store.directories if directory.offline is None}
 
     def holders(self, digest: Digest) -> set[str]:
-        return {name for name, depot in self.serving().items() if depot.lookups.find(digest) is not None}
+        return {name for name, directory in self.serving().items() if directory.lookups.find(digest) is not None}
 
     async def put(self) -> None:
         data = self.dice.randbytes(self.dice.choice(LENGTHS))
@@ -96,7 +96,7 @@ class Storm:
         if not where:
             return
         name, digest = self.dice.choice(sorted(where))
-        directory = serving[name].directory
+        directory = serving[name].storage
         place = directory.index.find(digest)
         assert place is not None
         start = self.dice.randrange(record.header_bytes(place.length) + place.length)
@@ -110,7 +110,7 @@ class Storm:
 
     async def fail(self) -> None:
         if len(self.serving()) > 1:
-            self.serving()[self.dice.choice(sorted(self.serving()))].directory.report_fault(verbatim("for the test"))
+            self.serving()[self.dice.choice(sorted(self.serving()))].storage.report_fault(verbatim("for the test"))
 
     async def verify(self) -> None:
         after: str | None = ""
@@ -118,11 +118,11 @@ class Storm:
             after = (await self.store.verify(after, self.dice.choice([1000, 200 * KIB]))).after
 
     async def compact(self) -> None:
-        for depot in self.serving().values():
-            before = depot.directory.volume_numbers()
-            await compactor.punch_dead(depot)
-            await compactor.compact(depot)
-            if before != depot.directory.volume_numbers():
+        for directory in self.serving().values():
+            before = directory.storage.volume_numbers()
+            await compactor.punch_dead(directory)
+            await compactor.compact(directory)
+            if before != directory.storage.volume_numbers():
                 self.happened["removed"] = self.happened.get("removed", 0) + 1
 
     async def thin_out(self) -> None:

@@ -152,7 +152,7 @@ async def test_small_blobs_cause_no_lookup_in_the_index_of_a_hard_disk(machine, 
         await machine.tidy(COUNT)
         asked = []
         for name in ("ch", "dh"):
-            index = machine.depot(name).directory.index
+            index = machine.directory(name).storage.index
             index._get = lambda key, get=index._get: asked.append(key) or get(key)
         for number in (*SMALL, -1):
             for _ in range(2):
@@ -168,7 +168,7 @@ async def test_rows_that_come_and_go_while_a_filter_is_filled_hide_no_blob(machi
     monkeypatch.setattr(limits, "index_filter_step_rows", 2)
     async with machine.running("ch", 1) as blobs:
         await machine.fill(10)
-        index, number = machine.depot("ch").directory.index, 0
+        index, number = machine.directory("ch").storage.index, 0
         start = index.fill_filter(None)
         while start is not None:
             await machine.put(COUNT + number)
@@ -181,10 +181,10 @@ async def test_rows_that_come_and_go_while_a_filter_is_filled_hide_no_blob(machi
 async def test_an_index_with_too_many_copies_works_without_a_filter(machine, monkeypatch) -> None:
     monkeypatch.setattr(limits, "index_filter_blobs_max", 4)
     async with machine.running("as ch dh") as blobs:
-        assert machine.depot("ch").directory.index.has_filter
+        assert machine.directory("ch").storage.index.has_filter
         await machine.fill(COUNT)
         await blobs.tiers.look()
-        assert not machine.depot("ch").directory.index.has_filter
+        assert not machine.directory("ch").storage.index.has_filter
         assert [len(machine.holders(number)) for number in range(COUNT)] == [2] * COUNT
 
 

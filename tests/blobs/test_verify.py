@@ -8,8 +8,8 @@ import pytest
 
 from mys3d import limits
 from mys3d.blobs import reclaiming, record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.reader import Reader
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.verify import Step, cursor_of, parse_cursor, verify_step
 from mys3d.errors import Unavailable
@@ -23,20 +23,20 @@ EPOCH = GcEpoch(1)
 
 
 @pytest.fixture
-def directory(open_directory: Callable[[], Directory]):
+def directory(open_directory: Callable[[], VolumeStorage]):
     opened = open_directory()
     yield opened
     opened.close()
 
 
-def flip(directory: Directory, number: int, offset: int, bit: int = 0) -> None:
+def flip(directory: VolumeStorage, number: int, offset: int, bit: int = 0) -> None:
     path = directory.folder / f"{number:08d}.volume"
     with path.open("r+b") as file:
         byte = os.pread(file.fileno(), 1, offset)[0] ^ 1 << bit
         os.pwrite(file.fileno(), bytes([byte]), offset)
 
 
-def all_steps(directory: Directory, bytes_max: int) -> list[Step]:
+def all_steps(directory: VolumeStorage, bytes_max: int) -> list[Step]:
     reader = Reader(directory)
     steps = [verify_step(directory, reader, 0, 0, bytes_max)]
     while (offset := steps[-1].next_offset) is not None:
@@ -55,7 +55,7 @@ def test_a_cursor_is_parsed_back_and_sorts_in_disk_order() -> None:
     assert text < cursor_of(b"\x07" * 16, 12, 1_000_000) < cursor_of(b"\x07" * 16, 13, 0)
 
 
-def test_steps_cross_volumes_and_read_each_blob_once(directory: Directory, new_blob: Write) -> None:
+def test_steps_cross_volumes_and_read_each_blob_once(directory: VolumeStorage, new_blob: Write) -> None:
     directory.commit([new_blob(seed, 3 * limits.MIB) for seed in range(5)])  # two in each volume
     steps = all_steps(directory, limits.MIB)
     assert [step.blobs_count for step in steps if step.blobs_count] == [1] * 5
@@ -63,7 +63,7 @@ def test_steps_cross_volumes_and_read_each_blob_once(directory: Directory, new_b
 
 
 def test_records_of_forgotten_or_rewritten_blobs_are_not_read(
-    directory: Directory, new_blob: Write, blob: Build
+    directory: VolumeStorage, new_blob: Write, blob: Build
 ) -> None:
     directory.commit([new_blob(seed) for seed in range(4)])
     directory.forget(blob(1)[0])
@@ -75,7 +75,7 @@ def test_records_of_forgotten_or_rewritten_blobs_are_not_read(
 
 @pytest.mark.parametrize("seed", range(40))
 def test_any_flipped_bit_of_a_live_record_is_found(
-    directory: Directory, new_blob: Write, blob: Build, seed: int
+    directory: VolumeStorage, new_blob: Write, blob: Build, seed: int
 ) -> None:
     """Header or data, wherever it is: only the padding up to the next record is not covered."""
     lengths = [random.Random(seed).choice([1, 15, 4096, 70_000, 200_000]) for _ in range(6)]
@@ -91,7 +91,7 @@ def test_any_flipped_bit_of_a_live_record_is_found(
         assert found_bad(all_steps(directory, bytes_max)) == {name}
 
 
-def test_two_adjacent_damaged_headers_are_both_found(directory: Directory, new_blob: Write, blob: Build) -> None:
+def test_two_adjacent_damaged_headers_are_both_found(directory: VolumeStorage, new_blob: Write, blob: Build) -> None:
     directory.commit([new_blob(seed) for seed in range(6)])
     for victim in (2, 3, 5):
         flip(directory, 1, record.RECORDS_START + victim * record.record_bytes(4096) + 3)
@@ -99,7 +99,7 @@ def test_two_adjacent_damaged_headers_are_both_found(directory: Directory, new_b
 
 
 def test_each_round_drops_a_volume_from_the_page_cache_once_and_then_what_was_added(
-    directory: Directory, new_blob: Write, monkeypatch: pytest.MonkeyPatch
+    directory: VolumeStorage, new_blob: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory.commit([new_blob(seed, limits.MIB) for seed in range(3)])
     reader, dropped = Reader(directory), []
@@ -115,7 +115,7 @@ def test_each_round_drops_a_volume_from_the_page_cache_once_and_then_what_was_ad
 
 @pytest.mark.parametrize("is_during_a_step", [False, True])
 def test_a_record_that_compaction_moves_past_the_end_is_still_read(
-    directory: Directory, new_blob: Write, monkeypatch: pytest.MonkeyPatch, is_during_a_step: bool
+    directory: VolumeStorage, new_blob: Write, monkeypatch: pytest.MonkeyPatch, is_during_a_step: bool
 ) -> None:
     blobs = [new_blob(seed) for seed in range(3)]
     directory.commit(blobs)
@@ -144,7 +144,7 @@ async def test_a_damaged_blob_is_quarantined_and_named(open_store: Callable[[], 
     async with open_store() as blobs:
         for seed in range(5):
             await blobs.put(blob(seed)[0], [blob(seed)[1]], EPOCH)
-        flip(blobs.depots[0].directory, 1, record.RECORDS_START + record.record_bytes(4096) + 500)
+        flip(blobs.directories[0].storage, 1, record.RECORDS_START + record.record_bytes(4096) + 500)
         step = await blobs.verify("", limits.MIB)
         assert [bad.digest for bad in step.damaged] == [blob(1)[0]]
         assert (step.damaged[0].length, step.blobs_count, step.after) == (4096, 5, None)
@@ -156,17 +156,17 @@ async def test_a_damaged_blob_is_quarantined_and_named(open_store: Callable[[], 
 
 
 async def test_an_index_that_cannot_be_read_takes_its_directory_offline(
-    open_store: Callable[[], BlobStore], blob: Build, break_index: Callable[[Directory], None]
+    open_store: Callable[[], BlobStore], blob: Build, break_index: Callable[[VolumeStorage], None]
 ) -> None:
     async with open_store() as blobs:
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
-        break_index(blobs.depots[0].directory)
+        break_index(blobs.directories[0].storage)
         assert (await blobs.verify("", limits.MIB)).blobs_count == 0
         assert "unreadable" in blobs.usage().directories[0].offline
 
 
 def test_a_disk_that_fails_while_it_is_verified_ends_the_step(
-    directory: Directory, new_blob: Write, monkeypatch: pytest.MonkeyPatch
+    directory: VolumeStorage, new_blob: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory.commit([new_blob(seed) for seed in range(10)])
     reader = Reader(directory)
@@ -181,7 +181,9 @@ def test_a_disk_that_fails_while_it_is_verified_ends_the_step(
     assert (step.blobs_count, step.next_offset is None) == (1, False)
 
 
-def test_the_blobs_of_a_volume_whose_file_has_vanished_are_found_damaged(directory: Directory, new_blob: Write) -> None:
+def test_the_blobs_of_a_volume_whose_file_has_vanished_are_found_damaged(
+    directory: VolumeStorage, new_blob: Write
+) -> None:
     blobs = [new_blob(seed, 3 * limits.MIB) for seed in range(3)]  # two in each volume
     directory.commit(blobs)
     directory.shelf._close_surplus(0)  # as on a disk with more volumes than open files
@@ -189,7 +191,7 @@ def test_the_blobs_of_a_volume_whose_file_has_vanished_are_found_damaged(directo
     assert found_bad(all_steps(directory, limits.MIB)) == {each.key for each in blobs[:2]}
 
 
-def test_the_blobs_of_an_unmounted_disk_are_not_found_damaged(directory: Directory, new_blob: Write) -> None:
+def test_the_blobs_of_an_unmounted_disk_are_not_found_damaged(directory: VolumeStorage, new_blob: Write) -> None:
     directory.commit([new_blob(seed, 3 * limits.MIB) for seed in range(3)])
     directory.shelf._close_surplus(0)
     away = directory.folder.rename(directory.folder.with_name("away"))
@@ -204,7 +206,7 @@ def test_the_blobs_of_an_unmounted_disk_are_not_found_damaged(directory: Directo
 @pytest.mark.parametrize("bytes_max", [1, limits.GIB])
 @pytest.mark.parametrize("kept_bytes", [0, 40, 100_000])
 def test_the_blobs_beyond_the_end_of_a_shortened_volume_are_found_damaged_and_can_be_put_again(
-    open_directory: Callable[[], Directory], new_blob: Write, kept_bytes: int, bytes_max: int
+    open_directory: Callable[[], VolumeStorage], new_blob: Write, kept_bytes: int, bytes_max: int
 ) -> None:
     first, blobs = open_directory(), [new_blob(seed, 200_000) for seed in range(6)]
     first.commit(blobs)
@@ -222,7 +224,7 @@ def test_the_blobs_beyond_the_end_of_a_shortened_volume_are_found_damaged_and_ca
 
 
 def test_a_round_over_whole_volumes_never_scans_the_index(
-    directory: Directory, new_blob: Write, monkeypatch: pytest.MonkeyPatch
+    directory: VolumeStorage, new_blob: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory.commit([new_blob(seed, limits.MIB) for seed in range(9)])
     directory.forget(new_blob(2, limits.MIB).key)

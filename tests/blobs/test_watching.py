@@ -38,7 +38,7 @@ async def test_a_disk_that_hangs_alone_goes_out_of_service(
             machine.now += limits.disk_stalled_seconds
             nursery.start_soon(blobs.maintain)
             if hanging == "ab":
-                assert not any(watching._hangs_alone(blobs._depots, each) for each in blobs.depots)
+                assert not any(watching._hangs_alone(blobs._directories, each) for each in blobs.directories)
                 machine.hanging["b"].set()
         assert (machine.holders(1), "did not answer" in machine.states()["a"]) == (["b"], True)
         nursery.cancel_scope.cancel()
@@ -85,9 +85,9 @@ async def test_an_idle_disk_has_to_answer_before_another_one_counts_as_hanging_a
     monkeypatch.setattr(limits, "disk_hung_seconds", 0.1)
     async with machine.started("ab", 1) as blobs, trio.open_nursery() as nursery:
         await machine.put(1)
-        machine.hanging["all"], asked = resumed, machine.depot(machine.holders(1)[0])
+        machine.hanging["all"], asked = resumed, machine.directory(machine.holders(1)[0])
         asked.reads.reader.nowait = False
-        monkeypatch.setattr(asked.reads.reader, "read_waiting", lambda *_: hang(asked.directory.identity.lock_fd, 0, 0))
+        monkeypatch.setattr(asked.reads.reader, "read_waiting", lambda *_: hang(asked.storage.identity.lock_fd, 0, 0))
         monkeypatch.setattr(os, "pread", hang)
         nursery.start_soon(machine.read, 1)
         await until(lambda: reading)
@@ -95,7 +95,7 @@ async def test_an_idle_disk_has_to_answer_before_another_one_counts_as_hanging_a
         nursery.start_soon(blobs.maintain)
         await until(lambda: len(reading) == 2 or asked.offline)
         machine.now += limits.disk_stalled_seconds
-        assert (asked.offline, any(watching._hangs_alone(blobs._depots, each) for each in blobs.depots)) == (
+        assert (asked.offline, any(watching._hangs_alone(blobs._directories, each) for each in blobs.directories)) == (
             None,
             False,
         )
@@ -109,7 +109,7 @@ async def test_a_disk_that_may_be_asleep_counts_as_hung_only_after_the_time_of_a
         nursery.start_soon(machine.put, 1)
         await until(lambda: machine.waiting)
         machine.now += 31
-        assert not blobs.depots[0].threads.is_hung() and spindles.spin_up_seconds() == 31
+        assert not blobs.directories[0].threads.is_hung() and spindles.spin_up_seconds() == 31
         machine.now += limits.spin_up_seconds_max - 31
-        assert blobs.depots[0].threads.is_hung() and not spindles.spin_up_seconds()
+        assert blobs.directories[0].threads.is_hung() and not spindles.spin_up_seconds()
         machine.hanging["a"].set()

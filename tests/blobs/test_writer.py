@@ -121,7 +121,7 @@ async def test_a_read_leaves_a_disk_that_hangs(machine: Machine, monkeypatch: py
     monkeypatch.setattr(limits, "disk_stalled_seconds", 0.01)
     async with machine.started("ab"):
         await machine.put(1)
-        reader, machine.hanging["read"] = machine.depot(machine.preferred(1)[0]).reads.reader, threading.Event()
+        reader, machine.hanging["read"] = machine.directory(machine.preferred(1)[0]).reads.reader, threading.Event()
         reader.nowait = False
         monkeypatch.setattr(reader, "read_waiting", lambda *_: machine.hanging["read"].wait())
         assert await machine.read(1) == data_of(1)

@@ -54,10 +54,10 @@ async def test_a_new_node_serves_small_objects_without_its_hard_disks(make_box) 
         await box.put("large", LARGE)
         await set_window(node.ports, 6 * HOUR)
         await until(lambda: not node.ports.copies.is_checking and not node.missing.reconciling)
-        await until(lambda: all(depot.directory.index.has_filter for depot in node.blobs.depots[:2]))
+        await until(lambda: all(directory.index.has_filter for directory in node.blobs.directories[:2]))
         before, asked = files_on(box.disks[:2]), []
-        for depot in node.blobs.depots[:2]:
-            index = depot.directory.index
+        for directory in node.blobs.directories[:2]:
+            index = directory.index
             index._get = lambda key, get=index._get: asked.append(key) or get(key)
             index.scan = lambda *keys, scan=index.scan: asked.append(keys) or scan(*keys)
         for key, body in (("tiny", b"1"), ("small", SMALL), ("again", SMALL)):

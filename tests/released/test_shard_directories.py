@@ -15,7 +15,7 @@ from tests.harness.waiting import eventually
 
 async def add_shard(folder: Path) -> None:
     async with BlobStore([Folder(folder)], cluster_of(folder)) as blobs:
-        await blobs.shards.put([(blobs.depots[0].name, shard_of(1, 0))], 1)
+        await blobs.shards.put([(blobs.directories[0].name, shard_of(1, 0))], 1)
 
 
 def files_in(folder: Path) -> dict[Path, tuple[int, bytes]]:

@@ -191,5 +191,5 @@ def _wasted_bytes(node: "SimulatedNode") -> int:
     """What a disk that can fill uses beyond twice its blobs, and one open volume in each directory."""
     if node.disk.blobs_bytes is None:
         return 0
-    allowed = sum(2 * depot.directory.index.held_bytes + limits.volume_bytes_max for depot in node.depots())
+    allowed = sum(2 * directory.index.held_bytes + limits.volume_bytes_max for directory in node.directories())
     return max(0, node.disk.blobs_bytes - node.disk.free_bytes("blobs") - allowed)

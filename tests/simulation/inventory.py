@@ -11,7 +11,7 @@ from mys3d import limits
 from mys3d.blobs import index_ranges, record, volume
 from mys3d.blobs.index import QUARANTINED, Place
 from mys3d.blobs.record import Key
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.erasure import shards
 from mys3d.errors import Damaged
 from mys3d.model.body import BlobRef
@@ -70,21 +70,21 @@ def records_on(machines: Iterable[Machine]) -> list[Found]:
     """In the directories in service, on the drives that no fault has touched. The machines are up."""
     found = []
     for machine in machines:
-        for depot in machine.depots():
-            name = depot.directory.folder.parts[3]
-            if depot.offline is None and name not in machine.harmed and name in machine.disk.drives:
-                found += _records_in(machine, name, depot)
+        for directory in machine.directories():
+            name = directory.folder.parts[3]
+            if directory.offline is None and name not in machine.harmed and name in machine.disk.drives:
+                found += _records_in(machine, name, directory)
     return found
 
 
-def _records_in(machine: Machine, name: str, depot: Depot) -> Iterator[Found]:
-    index, drive, files = depot.directory.index, machine.disk.drives[name], {}
+def _records_in(machine: Machine, name: str, directory: BlobDirectory) -> Iterator[Found]:
+    index, drive, files = directory.index, machine.disk.drives[name], {}
     for partition in map(Partition, range(limits.partitions_count)):
         copies = [(blob.digest, index.record_of(blob.digest)) for blob in index_ranges.stored(index, partition)]
         for key, place in (*copies, *index_ranges.stored_shards(index, partition, LOWEST, HIGHEST)):
             if place.volume not in files:
-                files[place.volume] = look(drive, volume.path_of(depot.directory.folder, place.volume))
-            yield Found((machine, name), depot.name, key, place, files[place.volume])
+                files[place.volume] = look(drive, volume.path_of(directory.folder, place.volume))
+            yield Found((machine, name), directory.name, key, place, files[place.volume])
 
 
 class Holdings:

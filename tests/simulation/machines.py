@@ -214,8 +214,10 @@ class Machine(SimulatedNode):
 
     def holders(self, digest: Digest) -> list[str]:
         """The working disks whose index names a blob, and that have synced it. The node is up."""
-        depots = [(depot.directory.folder.parts[3], depot) for depot in self.depots()]
-        indexed = [name for name, depot in depots if name not in self.harmed and depot.lookups.find(digest)]
+        directories = [(directory.folder.parts[3], directory) for directory in self.directories()]
+        indexed = [
+            name for name, directory in directories if name not in self.harmed and directory.lookups.find(digest)
+        ]
         return [name for name, drive in self.disk.drives.items() if name in indexed and has_record(drive, digest)]
 
     def check_stored(self, digest: Digest, owed: int) -> None:

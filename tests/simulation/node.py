@@ -13,7 +13,7 @@ import trio
 
 from mys3d.api.services import Services
 from mys3d.blobs import record, volume
-from mys3d.blobs.serving.depot import Depot
+from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.config.load import load_config
 from mys3d.config.record import BlobsFolder, NodeConfig
 from mys3d.config.sources import Sources
@@ -310,11 +310,11 @@ class SimulatedNode:
             return []
         return [(name, file) for name, file in sorted(folder.entries.items()) if isinstance(file, File)]
 
-    def depots(self) -> list[Depot]:
-        return [] if self.node is None else self.node.blobs.depots
+    def directories(self) -> list[BlobDirectory]:
+        return [] if self.node is None else self.node.blobs.directories
 
     def has_failed_directory(self, why: str = "") -> bool:
-        """As status reports it. A failed directory is closed once its copies are restored, and is then no depot."""
+        """As status reports it. A failed directory is closed once its copies are restored, and is then no directory."""
         try:
             directories = () if self.node is None else self.node.blobs.usage().directories
             return any(each.offline and why in each.offline for each in directories)
@@ -323,10 +323,12 @@ class SimulatedNode:
 
     def rot(self, digest: Digest, dice: Random) -> bool:
         """Flip a bit of the record of a blob. False: it is not held here."""
-        for depot in self.depots() if self.disk.is_on else ():  # after a power cut the index may name wiped volumes
-            place = depot.directory.index.find(digest)
+        for directory in (
+            self.directories() if self.disk.is_on else ()
+        ):  # after a power cut the index may name wiped volumes
+            place = directory.index.find(digest)
             if place is not None:
-                path = volume.path_of(depot.directory.folder, place.volume)
+                path = volume.path_of(directory.folder, place.volume)
                 at = place.offset + dice.randrange(record.header_bytes(place.length) + place.length)
                 self.disk.look(str(path)).rot(at, 1 << dice.randrange(8))
                 return True

@@ -232,7 +232,7 @@ class SleepingWorld(MachineWorld):
         while True:
             await trio.sleep(0.5)
             for node in (each for each in self.nodes if each.services is not None):
-                lost = [(str(each.directory.folder), each.offline) for each in node.depots() if each.offline]
+                lost = [(str(each.folder), each.offline) for each in node.directories() if each.offline]
                 lost += [(each.path, each.trouble) for each in node.ports.mirrors().each if each.trouble]
                 for path, why in lost:
                     if path.split("/")[3] not in node.unlisted:

@@ -8,7 +8,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d.blobs.directory import NewBlob
+from mys3d.blobs.storage import NewBlob
 from mys3d.model.digest import digest_of
 from tests.simulation.files import Disk, PowerCut
 from tests.simulation.threads import HERE, LoopCommitter, run_sync

@@ -19,8 +19,8 @@ from typing import Protocol
 import outcome
 import trio
 
-from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.serving.committer import Committer
+from mys3d.blobs.storage import NewBlob
 from tests.simulation import parking
 from tests.simulation.files import Disk, PowerCut
 

@@ -15,8 +15,8 @@ import outcome
 import trio
 
 from mys3d import limits
-from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.record import Key
+from mys3d.blobs.storage import NewBlob
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
 from mys3d.runtime.threads import avoid_preempting

@@ -14,10 +14,10 @@ from typing import Final, TypeVar
 
 from mys3d import limits
 from mys3d.blobs import index_ranges
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.index import IndexLost, Place
 from mys3d.blobs.record import Key
 from mys3d.blobs.serving.threads import DirectoryThreads
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
@@ -27,28 +27,28 @@ T = TypeVar("T")
 
 
 class Lookups:
-    def __init__(self, directory: Directory, threads: DirectoryThreads) -> None:
-        self._directory: Final = directory
+    def __init__(self, storage: VolumeStorage, threads: DirectoryThreads) -> None:
+        self._storage: Final = storage
         self._threads: Final = threads
         self._loads_count, self._loaded_at = 0, -math.inf  # of rows in a thread, since the last long pause
 
     def find(self, key: Key) -> Place | None:
         """Return where a held blob lies; None when it is not held, and when the directory is offline."""
-        if self._directory.offline is not None:
+        if self._storage.offline is not None:
             return None
         try:
-            place = self._directory.index.record_of(key)
-            return place if place is not None and self._directory.index.is_held(key, place) else None
+            place = self._storage.index.record_of(key)
+            return place if place is not None and self._storage.index.is_held(key, place) else None
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
             return None
 
     def row_of(self, key: Key) -> Place | None:
         """Return where a record lies, even if it is quarantined or the directory is offline."""
         try:
-            return None if self._threads.is_closed else self._directory.index.record_of(key)
+            return None if self._threads.is_closed else self._storage.index.record_of(key)
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
             return None
 
     def may_wait(self, keys: Sequence[Key]) -> bool:
@@ -56,7 +56,7 @@ class Lookups:
         return (
             self._threads.spindle.may_be_asleep()
             and not self._threads.is_closed
-            and any(map(self._directory.index.needs_disk, keys))
+            and any(map(self._storage.index.needs_disk, keys))
         )
 
     async def load(self, keys: Sequence[Key], seconds: float = math.inf) -> None:
@@ -70,66 +70,64 @@ class Lookups:
         self._loads_count, self._loaded_at = self._loads_count + 1 if is_steady else 1, now
         if self._loads_count % limits.lookups_per_waking == 0:  # after a sync, lookups need no thread for a while
             self._threads.spindle.begin_waking()
-        look_up = partial(self._threads.calls.run, self._directory.index.records_of, keys)
+        look_up = partial(self._threads.calls.run, self._storage.index.records_of, keys)
         with contextlib.suppress(IndexLost):  # the lookup that follows meets the error too
             await self._threads.run(look_up, is_read=True, seconds=seconds, limiter=self._threads.lookup_limiter)
 
     async def shards_of(self, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
         """As `index_ranges.shards_of`, in a thread, even if the directory is offline. Raises Unavailable."""
-        index = self._directory.index
+        index = self._storage.index
         try:
             if index.has_shards:
                 return await self._scan(
                     partial(index_ranges.shards_of, index, digests), self._threads.patience_seconds()
                 )
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
         except Unavailable:
-            if self._directory.offline is None:
+            if self._storage.offline is None:
                 raise
         return []
 
     def held_among(self, digests: Sequence[Digest]) -> list[Digest]:
-        if self._directory.offline is not None:
+        if self._storage.offline is not None:
             return []
         try:
-            places = self._directory.index.records_of(digests)
+            places = self._storage.index.records_of(digests)
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
             return []
-        return [Digest(key) for key, place in places.items() if place and self._directory.index.is_held(key, place)]
+        return [Digest(key) for key, place in places.items() if place and self._storage.index.is_held(key, place)]
 
     def stored(self, partition: Partition, first: Digest, last: Digest) -> list[BlobRef]:
-        if self._directory.offline is not None:
+        if self._storage.offline is not None:
             return []
         try:
-            return index_ranges.stored(self._directory.index, partition, first, last)
+            return index_ranges.stored(self._storage.index, partition, first, last)
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
             return []
 
     async def held_of(self, first: Digest, last: Digest) -> set[Digest]:
         """The blobs held from `first` to `last`; read in a thread."""
-        if self._directory.offline is not None:
+        if self._storage.offline is not None:
             return set()
         try:
-            return await self._scan(lambda: set(index_ranges.between(self._directory.index, first, last)))
+            return await self._scan(lambda: set(index_ranges.between(self._storage.index, first, last)))
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
         except Unavailable:
-            if self._directory.offline is None:
+            if self._storage.offline is None:
                 raise
         return set()
 
     async def rows_of(self, edges: Sequence[tuple[Digest, Digest]]) -> list[tuple[BlobRef, bool]]:
         """The blobs with a record in these ranges, and whether each is held; read in a thread. Raises Unavailable."""
-        rows = (
-            row for first, last in edges for row in index_ranges.records_between(self._directory.index, first, last)
-        )
+        rows = (row for first, last in edges for row in index_ranges.records_between(self._storage.index, first, last))
         try:
             return await self._scan(lambda: list(rows))
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
             raise
 
     async def _scan(self, read: Callable[[], T], seconds: float = math.inf) -> T:

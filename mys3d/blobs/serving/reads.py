@@ -16,13 +16,13 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.index import IndexLost, NoRoom, Place
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.record import Key, RecordHeader, is_shard
 from mys3d.blobs.serving.freshness import Verified
 from mys3d.blobs.serving.lookups import Lookups
 from mys3d.blobs.serving.threads import DirectoryThreads
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.verify import END, Bad, Step, verify_step
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
@@ -38,12 +38,12 @@ log = structlog.get_logger("mys3d.blobs")
 
 class Reads:
     def __init__(
-        self, directory: Directory, threads: DirectoryThreads, lookups: Lookups, on_damage: Callable[[Key], None]
+        self, storage: VolumeStorage, threads: DirectoryThreads, lookups: Lookups, on_damage: Callable[[Key], None]
     ) -> None:
         """`on_damage` is called on the loop, after a quarantine."""
-        self.reader: Final = Reader(directory)
+        self.reader: Final = Reader(storage)
         self.damages_count = 0  # records found damaged since the start
-        self._directory: Final = directory
+        self._storage: Final = storage
         self._threads: Final = threads
         self._lookups: Final = lookups
         self._on_damage: Final = on_damage
@@ -60,7 +60,7 @@ class Reads:
 
         Raises Damaged (and quarantines), Unavailable (also if the disk takes longer than `seconds`).
         """
-        place = None if self._threads.is_closed else self._directory.index.find(key)
+        place = None if self._threads.is_closed else self._storage.index.find(key)
         while place is not None:
             try:
                 return await self._read_at(key, place, start, stop, seconds)
@@ -100,7 +100,7 @@ class Reads:
         return None
 
     async def _read_with_header(self, key: Key, stop: int, seconds: float) -> tuple[Place, RecordHeader, Bytes] | None:
-        place = None if self._threads.is_closed else self._directory.index.find(key)
+        place = None if self._threads.is_closed else self._storage.index.find(key)
         while place is not None:
             read = partial(self.reader.read_with_header, key, place, 0, min(stop, place.length))
             try:
@@ -114,7 +114,7 @@ class Reads:
 
         def read_if_open() -> T:
             if self._threads.is_closed:
-                raise Unavailable(Message("blobs.closed", path=self._directory.folder))
+                raise Unavailable(Message("blobs.closed", path=self._storage.folder))
             return read(self.reader, part)
 
         return self._threads.calls.run(lambda: self._threads.spindle.call(read_if_open))
@@ -127,10 +127,10 @@ class Reads:
         if self._threads.is_closed:
             return None
         self.verified_like(bad.key).discard(bad.key)
-        if self._directory.index.record_of(bad.key) == bad.place:
+        if self._storage.index.record_of(bad.key) == bad.place:
             self.quarantine(bad)
             raise bad.error
-        return self._directory.index.find(bad.key)
+        return self._storage.index.find(bad.key)
 
     async def examine(self, key: Key, seconds: float = math.inf) -> bool:
         """Read a blob again from the disk. False: it is not held. Raises Damaged (and quarantines), Unavailable."""
@@ -149,15 +149,15 @@ class Reads:
                 await self.read(key, 0, limits.blob_bytes_max, seconds)
             except (Damaged, Unavailable):
                 return False
-        return self._lookups.find(key) is not None and self._directory.monitor.is_present()
+        return self._lookups.find(key) is not None and self._storage.monitor.is_present()
 
     async def verify(self, volume: int, offset: int, bytes_max: int, until: tuple[int, int] = END) -> Step:
         """Read and verify blobs from a position on, and quarantine damaged ones."""
         try:
-            step = await self._threads.run(verify_step, self._directory, self.reader, volume, offset, bytes_max, until)
+            step = await self._threads.run(verify_step, self._storage, self.reader, volume, offset, bytes_max, until)
             step.bad = [bad for bad in step.bad if self.quarantine(bad)]
         except IndexLost as error:
-            self._directory.monitor.report_index(error)
+            self._storage.monitor.report_index(error)
             return Step()
         except Unavailable:  # closed, failed, or its files cannot be opened now
             await trio.sleep(limits.reclaim_seconds)
@@ -171,16 +171,16 @@ class Reads:
         On a full disk the mark is only in memory, and the next read finds the damage again. Raises IndexLost.
         """
         self.verified_like(bad.key).discard(bad.key)
-        if self._directory.offline is not None:  # it takes no writes, and none of its blobs count as held
+        if self._storage.offline is not None:  # it takes no writes, and none of its blobs count as held
             return False
         try:
-            if not self._directory.index.quarantine(bad.key, bad.place):
+            if not self._storage.index.quarantine(bad.key, bad.place):
                 return False
         except NoRoom as error:
-            log.warning("blobs.full", folder=str(self._directory.folder), why=str(error))
+            log.warning("blobs.full", folder=str(self._storage.folder), why=str(error))
         self.damages_count += 1
         self._damaged_at.append(self._threads.monotonic())
-        where = {"folder": str(self._directory.folder), "volume": bad.place.volume, "offset": bad.place.offset}
+        where = {"folder": str(self._storage.folder), "volume": bad.place.volume, "offset": bad.place.offset}
         shard = {"shard": record.number_in(bad.key)} if is_shard(bad.key) else {}
         log.error("blobs.quarantined", blob=bad.digest.hex(), **shard, **where, why=str(bad.error))
         self._on_damage(bad.key)

@@ -12,7 +12,7 @@ from typing import Final, TypeVar, TypeVarTuple, Unpack
 import trio
 
 from mys3d import limits
-from mys3d.blobs.directory import Directory
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.disks.spindles import Spindle
 from mys3d.disks.stalls import CallTimer
 from mys3d.disks.states import Event
@@ -24,14 +24,14 @@ T = TypeVar("T")
 
 
 class DirectoryThreads:
-    def __init__(self, directory: Directory, spindle: Spindle, monotonic: Callable[[], float]) -> None:
+    def __init__(self, storage: VolumeStorage, spindle: Spindle, monotonic: Callable[[], float]) -> None:
         self.is_closed = False
         self.spindle: Final = spindle
         self.monotonic: Final = monotonic
         self.calls: Final = CallTimer(monotonic)  # only short calls: the spindle also times scans, which may take long
         self.lookup_limiter: Final = trio.CapacityLimiter(limits.blob_reads_waiting_max)  # or they queue behind reads
         self._limiter: Final = trio.CapacityLimiter(limits.blob_reads_waiting_max)
-        self._directory: Final = directory
+        self._storage: Final = storage
         self._waits: Final[dict[trio.CancelScope, None]] = {}  # of the tasks that wait for a thread
         self._users_count = 0  # calls under way that a close has to wait for
         self._unused: Final = trio.lowlevel.ParkingLot()
@@ -44,9 +44,9 @@ class DirectoryThreads:
         """Refuse further calls, and wait for those under way. False: the disk hangs, and they were abandoned."""
         self.is_closed, began = True, self.monotonic()
         while self.is_busy():
-            is_hung = self._directory.offline is not None and self.is_stalled()
+            is_hung = self._storage.offline is not None and self.is_stalled()
             if is_hung or self.monotonic() - began >= limits.disk_hung_seconds:
-                self._directory.monitor.status.report(Event.CLOSED, Message("blobs.stalled"))
+                self._storage.monitor.status.report(Event.CLOSED, Message("blobs.stalled"))
                 self._abandon_calls()
                 return False
             with trio.move_on_after(limits.disk_idle_look_seconds):
@@ -93,24 +93,24 @@ class DirectoryThreads:
         """
         await trio.lowlevel.checkpoint_if_cancelled()
         with self.in_use(), trio.move_on_after(seconds) as scope:
-            if self._directory.offline is not None and self.is_stalled():
-                raise Unavailable(self._directory.offline)
+            if self._storage.offline is not None and self.is_stalled():
+                raise Unavailable(self._storage.offline)
             scope.shield, self._waits[scope] = not is_read, None
             timed = self.spindle.probe if is_probe else self.spindle.call
             work = partial(timed, function, *args) if is_read else partial(function, *args)
             try:
                 return await trio.to_thread.run_sync(work, limiter=limiter or self._limiter, abandon_on_cancel=True)
             except OSError as error:
-                raise self._directory.monitor.report_error(error) from error
+                raise self._storage.monitor.report_error(error) from error
             finally:
                 del self._waits[scope]
-        raise Unavailable(Message("blobs.not-responding", path=self._directory.folder))
+        raise Unavailable(Message("blobs.not-responding", path=self._storage.folder))
 
     @contextlib.contextmanager
     def in_use(self) -> Iterator[None]:
         """Keep the directory open during the block. Raises Unavailable if it is already closed."""
         if self.is_closed:
-            raise Unavailable(Message("blobs.closed", path=self._directory.folder))
+            raise Unavailable(Message("blobs.closed", path=self._storage.folder))
         self._users_count += 1
         try:
             yield

@@ -41,7 +41,7 @@ _RUN_BYTES: Final = 8
 
 
 class Stamper:
-    """Implements blobs.depots.Owner. For any thread."""
+    """Implements blobs.directories.Owner. For any thread."""
 
     def __init__(self, start: Start, keeper: Keeper) -> None:
         self.history = start.history  # as it is on the disks

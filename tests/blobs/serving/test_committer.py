@@ -8,8 +8,8 @@ import trio
 import trio.testing
 
 from mys3d import limits
-from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.serving.committer import Committer
+from mys3d.blobs.storage import NewBlob
 from mys3d.errors import Unavailable
 
 Write = Callable[..., NewBlob]

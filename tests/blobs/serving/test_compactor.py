@@ -17,63 +17,63 @@ async def test_a_read_that_finds_its_volume_removed_reads_the_copy(
     open_store: Callable[[], BlobStore], blob: Build, new_blob: Write
 ) -> None:
     async with open_store() as blobs:
-        depot = blobs.depots[0]
-        fill(depot.directory, new_blob)
+        directory = blobs.directories[0]
+        fill(directory.storage, new_blob)
         name, data = blob(0, LENGTH)
-        real = depot.reads.reader.read_waiting
+        real = directory.reads.reader.read_waiting
 
         def compact_first(*words):  # type: ignore[no-untyped-def]
-            depot.reads.reader.read_waiting = real
-            compact(depot.directory, 1)
+            directory.reads.reader.read_waiting = real
+            compact(directory.storage, 1)
             return real(*words)
 
-        depot.reads.reader.read_waiting = compact_first
-        depot.reads.reader.nowait = False
+        directory.reads.reader.read_waiting = compact_first
+        directory.reads.reader.nowait = False
         assert await blobs.read(name, 0, LENGTH) == data
-        assert depot.reads.damages_count == 0
+        assert directory.reads.damages_count == 0
 
 
 async def test_damage_found_by_a_compaction_is_reported_and_quarantined(
     open_store: Callable[[], BlobStore], blob: Build, new_blob: Write, rot: Callable[[BlobStore, Digest], None]
 ) -> None:
     async with open_store() as blobs:
-        depot = blobs.depots[0]
-        fill(depot.directory, new_blob)
+        directory = blobs.directories[0]
+        fill(directory.storage, new_blob)
         reported: list[bool] = []
         name = blob(9, LENGTH)[0]
         blobs.subscribe_losses(lambda: reported.append(blobs.holds(name)))
         rot(blobs, name)
         for _ in range(3):
-            await compactor.compact(depot)
+            await compactor.compact(directory)
         await trio.testing.wait_all_tasks_blocked()
         assert reported == [False]
-        assert depot.directory.volume_numbers()[0] == 1
+        assert directory.storage.volume_numbers()[0] == 1
         await blobs.put(name, [blob(9, LENGTH)[1]], GcEpoch(9))
-        await compactor.compact(depot)
-        assert depot.directory.volume_numbers()[0] == 3
+        await compactor.compact(directory)
+        assert directory.storage.volume_numbers()[0] == 3
 
 
 async def test_a_full_or_broken_disk_only_ends_the_compaction(
     open_store: Callable[[], BlobStore], new_blob: Write, disk, break_index: Callable[..., None]
 ) -> None:
     async with open_store() as blobs:
-        depot = blobs.depots[0]
-        fill(depot.directory, new_blob)
+        directory = blobs.directories[0]
+        fill(directory.storage, new_blob)
         disk.write_errno = errno.ENOSPC
-        await compactor.compact(depot)
-        assert depot.offline is None
+        await compactor.compact(directory)
+        assert directory.offline is None
         disk.write_errno = errno.EIO
-        await compactor.compact(depot)
-        assert depot.offline is not None
-        await compactor.compact(depot)  # nothing is tried any more
-        assert depot.directory.volume_numbers() == [1, 2, 3]
+        await compactor.compact(directory)
+        assert directory.offline is not None
+        await compactor.compact(directory)  # nothing is tried any more
+        assert directory.storage.volume_numbers() == [1, 2, 3]
 
 
 async def test_an_index_that_breaks_in_a_compaction_takes_its_directory_offline(
     open_store: Callable[[], BlobStore], new_blob: Write, break_index: Callable[..., None]
 ) -> None:
     async with open_store() as blobs:
-        fill(blobs.depots[0].directory, new_blob)
-        break_index(blobs.depots[0].directory)
-        await compactor.compact(blobs.depots[0])
-        assert blobs.depots[0].offline is not None
+        fill(blobs.directories[0].storage, new_blob)
+        break_index(blobs.directories[0].storage)
+        await compactor.compact(blobs.directories[0])
+        assert blobs.directories[0].offline is not None

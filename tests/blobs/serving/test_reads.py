@@ -24,7 +24,7 @@ async def test_a_copy_that_has_rotted_since_it_was_read_is_found_by_an_examinati
     name, data = blob(1)
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
-        folder = str(blobs.depots[0].directory.folder)
+        folder = str(blobs.directories[0].folder)
         assert await blobs.examine(name) == Copy(CopyState.GOOD, folder)
         rot(blobs, name)
         assert await blobs.examine(name) == Copy(CopyState.DAMAGED, folder)
@@ -56,8 +56,8 @@ async def test_bytes_that_are_not_cached_are_read_in_a_thread(open_store: Open, 
     name, data = blob(1, 500_000)
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
-        fd = blobs.depots[0].directory.shelf[1].fd
+        fd = blobs.directories[0].storage.shelf[1].fd
         os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
         assert await blobs.read(name, 70_000, 70_001) == data[70_000:70_001]
-        blobs.depots[0].reads.reader.nowait = False
+        blobs.directories[0].reads.reader.nowait = False
         assert await blobs.read(name, 0, len(data)) == data

@@ -15,14 +15,14 @@ async def test_a_close_waits_for_calls_under_way_and_later_reads_find_nothing(
     name, data = blob(1)
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
-        depot = blobs.depots[0]
-        depot.directory.report_fault(verbatim("for the test"))
-        with depot.threads.in_use():
-            nursery.start_soon(depot.close)
+        directory = blobs.directories[0]
+        directory.storage.report_fault(verbatim("for the test"))
+        with directory.threads.in_use():
+            nursery.start_soon(directory.close)
             await trio.testing.wait_all_tasks_blocked()
-            assert await depot.reads.read(name, 0, 10) is None
-            assert depot.directory.index.find(name) is not None  # not closed yet
-        blobs._depots.each = []
+            assert await directory.reads.read(name, 0, 10) is None
+            assert directory.index.find(name) is not None  # not closed yet
+        blobs._directories.each = []
         await trio.testing.wait_all_tasks_blocked()
         with pytest.raises(Unavailable, match="is closed"):
-            await depot.threads.run(int)
+            await directory.threads.run(int)

@@ -35,10 +35,10 @@ async def test_the_disks_are_read_whenever_the_window_opens_and_never_without_on
 async def test_a_disk_that_cannot_be_read_goes_offline(tmp_path, monkeypatch):
     machine, pread = Machine(tmp_path), os.pread
     async with machine.started("ab") as blobs:
-        broken = blobs.depots[0]
+        broken = blobs.directories[0]
 
         def read(fd: int, *rest: int) -> bytes:
-            if fd == broken.directory.identity.lock_fd:
+            if fd == broken.storage.identity.lock_fd:
                 raise OSError(errno.EIO, os.strerror(errno.EIO))
             return pread(fd, *rest)
 
@@ -46,4 +46,4 @@ async def test_a_disk_that_cannot_be_read_goes_offline(tmp_path, monkeypatch):
         await broken.probe(False)
         assert broken.offline is None, "an idle node does not notice"
         await blobs.disks.check()
-        assert [depot.offline is None for depot in blobs.depots] == [False, True]
+        assert [directory.offline is None for directory in blobs.directories] == [False, True]

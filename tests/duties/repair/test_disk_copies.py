@@ -126,7 +126,7 @@ async def test_a_loss_lowers_the_count_at_once_until_the_copies_are_back(make_gr
         await until(lambda: ports.copies.is_stuck)
         assert ("free space" in ports.copies.obstacle, ports.copies.blobs_lacking > 0) == (True, True)
         machine.full = set()
-        await until(lambda: ports.copies == DiskCopies(2, 2) and len(blobs.depots) == 2)
+        await until(lambda: ports.copies == DiskCopies(2, 2) and len(blobs.directories) == 2)
         assert counts(machine) == {2}
 
 
@@ -186,12 +186,12 @@ async def test_the_single_copy_of_a_failed_put_is_left_alone_until_it_matters(
 
         async def fail_put(number: int) -> None:
             with monkeypatch.context() as patches, pytest.raises(Unavailable):
-                patches.setattr(machine.depot("a")._committer, "_unattended_bytes", limits.unattended_bytes_max)
+                patches.setattr(machine.directory("a")._committer, "_unattended_bytes", limits.unattended_bytes_max)
                 await machine.put(number)
 
         await until(lambda: ports.copies == DiskCopies(2, 2))
         await fail_put(1)
-        blobs._depots.suspect(partition_of(name_of(1)), 1)
+        blobs._directories.suspect(partition_of(name_of(1)), 1)
         await until(lambda: ports.copies == DiskCopies(2, 2))
         assert machine.holders(1) == ["b"]
         if then == "referenced":
@@ -462,7 +462,9 @@ async def test_copies_that_would_take_the_room_for_shards_are_not_made(make_grid
         await coding.set_plan(grid, coding.rotating(coding.add_disks(grid, 3), 24), 2)
         async with running(grid, machine) as ports:
             await until(lambda: counts(machine) == {3} and ports.copies.blobs_lacking == len(large))
-            assert all(sum(bool(each.lookups.find(blob.digest)) for each in blobs.depots) == 1 for blob, _ in large)
+            assert all(
+                sum(bool(each.lookups.find(blob.digest)) for each in blobs.directories) == 1 for blob, _ in large
+            )
             assert ports.coding.awaits_conversion
             room[0] *= 10
             await until(lambda: ports.copies == DiskCopies(3, 3))
@@ -472,7 +474,7 @@ async def test_copies_that_would_take_the_room_for_shards_are_not_made(make_grid
 async def test_a_removal_waits_for_shards_and_says_so(make_grid: MakeGrid, machine: Machine) -> None:
     grid, shard = await make_grid(1), shard_of(1, 0)
     async with machine.started("ab", 1) as blobs, running(grid, machine) as ports:
-        here = machine.depot("a").name
+        here = machine.directory("a").name
         await blobs.shards.put([(here, shard)], EPOCH)
         await blobs.disks.remove(machine.path("a"))
         await until(lambda: "still holds shards" in ports.copies.obstacle)
@@ -485,7 +487,9 @@ async def test_a_failed_directory_stays_open_while_its_shards_may_be_needed(
 ) -> None:
     grid = await make_grid(1)
     async with machine.started("abcde") as blobs:
-        places = [ShardPlace(grid.ids[0], depot.name, depot.disk, limits.TIB) for depot in blobs.depots]
+        places = [
+            ShardPlace(grid.ids[0], directory.name, directory.disk, limits.TIB) for directory in blobs.directories
+        ]
         plan = await coding.set_plan(grid, coding.rotating(places, 10), 1)
         ports = replace(grid[0].ports, blobs=blobs, disks=blobs.disks, coding=CodingStatus(plan.number))
         grid[0].missing.reconciling = False
@@ -493,7 +497,7 @@ async def test_a_failed_directory_stays_open_while_its_shards_may_be_needed(
 
         async def open_count() -> int:
             await copying._release_failed()
-            return len(blobs.depots)
+            return len(blobs.directories)
 
         take_offline(blobs.disks, machine.path("a"), "for the test")
         ports.coding.is_checking = True
@@ -540,9 +544,9 @@ async def test_a_sweep_takes_the_blobs_with_the_fewest_copies_first_and_gets_pas
         await swept.fill(COUNT)
         for number in range(COUNT):
             for name in "bc"[: 1 + number % 2]:
-                swept.depot(name).forget(name_of(number))
-        depot, copied, real = swept.depot("a"), [], blobs.disks.copy
-        os.pwrite(depot.directory.shelf[1].fd, b"?", depot.lookups.find(name_of(4)).offset)
+                swept.directory(name).forget(name_of(number))
+        directory, copied, real = swept.directory("a"), [], blobs.disks.copy
+        os.pwrite(directory.storage.shelf[1].fd, b"?", directory.lookups.find(name_of(4)).offset)
         monkeypatch.setattr(blobs.disks, "copy", lambda some: copied.extend(some) or real(some))
         async with running(grid, swept) as ports:
             await until(lambda: ports.copies == DiskCopies(3, 3))

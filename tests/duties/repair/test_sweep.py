@@ -48,7 +48,7 @@ async def test_a_disk_is_read_whole_unless_seeks_to_a_few_copies_are_quicker(mak
     async with machine.started("a", 1) as blobs:
         ports = replace(ports, blobs=blobs, disks=blobs.disks, order=blobs.order)
         await machine.fill(4)
-        await blobs.shards.put([(blobs.depots[0].name, shard_of(0, 0))], EPOCH)
+        await blobs.shards.put([(blobs.directories[0].name, shard_of(0, 0))], EPOCH)
         assert is_worth_reading_all(ports, 0.5) and not is_worth_reading_all(ports, 0.001)
         machine.rot("a", 2)
         with noting_reads() as reads:

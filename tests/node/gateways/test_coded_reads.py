@@ -55,7 +55,7 @@ async def gateway(make_grid, nursery, tmp_path) -> AsyncIterator[Gateway]:
     grid, rows, calls = await make_grid(1), MemoryRows(), Counter[str]()
     async with Machine(tmp_path).started("abcd") as store:
         node = replace(grid[0].ports, blobs=store, shards=store.shards, order=store.order)
-        places = [ShardPlace(node.node, depot.name, depot.name, 10**12) for depot in store.depots]
+        places = [ShardPlace(node.node, directory.name, directory.name, 10**12) for directory in store.directories]
         slots = (await set_plan(grid, rotating(places, 11), 1)).base[partition_of(BLOB.digest)]
         await put_shards(node, zip(slots, encode(BLOB, DATA, range(11)), strict=True), GcEpoch(0))
         near, far = map(Line, socket.socketpair())
@@ -199,7 +199,7 @@ async def test_a_small_blob_that_was_missing_once_is_found_when_it_is_uploaded_a
 async def test_the_node_reads_ahead_for_a_gateway_and_is_not_asked_again_without_hard_disks(gateway, monkeypatch):
     body = InlineBlobs((BLOB,))
     for is_hard_disk, position in ((True, BLOB.length), (False, NEVER), (False, NEVER)):
-        for depot in gateway.store.depots:
-            monkeypatch.setattr(depot, "is_hard_disk", is_hard_disk)
+        for directory in gateway.store.directories:
+            monkeypatch.setattr(directory, "is_hard_disk", is_hard_disk)
         assert await read_ahead(gateway.ports, body, BLOB.length, 0, BLOB.length) == position
     assert gateway.calls == {"read_ahead": 2}

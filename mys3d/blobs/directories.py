@@ -18,16 +18,16 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import drives
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.identity import InUse, directory_of, is_there
 from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom
 from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.record import Key, digest_in, is_shard, record_bytes
 from mys3d.blobs.rendezvous import disks_count, tiered_weights, weights_of
 from mys3d.blobs.roster import Absent, Roster
-from mys3d.blobs.serving.depot import Depot, World
+from mys3d.blobs.serving.directory import BlobDirectory, World
 from mys3d.blobs.serving.freshness import Touches
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
 from mys3d.disks import devices
@@ -78,10 +78,10 @@ class Hardware(msgspec.Struct, frozen=True):
     metadata_class: str = ""  # of the disk from which the node has started
 
 
-Opened = tuple[Directory, str, str]  # with the name and the class of its disk
+Opened = tuple[VolumeStorage, str, str]  # with the name and the class of its disk
 
 
-class Depots:
+class BlobDirectories:
     """The open directories, and what is known of the others. Directories come and go only under `changing`."""
 
     def __init__(
@@ -94,7 +94,7 @@ class Depots:
         spindles: Spindles,
     ) -> None:
         self.owner: Final = owner
-        self.each: list[Depot] = []  # open, in service or not
+        self.each: list[BlobDirectory] = []  # open, in service or not
         self.absent: Final = Outages()
         self.folders: Final[dict[Path, BlobsFolder]] = {}  # of both kinds
         self.returned: Final[set[Path]] = set()  # late ones that were taken back without an operator
@@ -121,7 +121,9 @@ class Depots:
             *(self._on_offline, self._notify, self._on_damage, self._on_write),
         )
         self._lineup = Lineup((), 0, 1, ())
-        self.left_open: Final[list[Depot]] = []  # closed once their disks answer, so that these can be unmounted
+        self.left_open: Final[
+            list[BlobDirectory]
+        ] = []  # closed once their disks answer, so that these can be unmounted
         self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
         self._expected: Final[dict[Path, bytes]] = {}  # the ids of absent ones whose opening was postponed
         self._last_usages: Final[dict[Path, DirectoryUsage]] = {}  # of absent ones that were open
@@ -137,14 +139,14 @@ class Depots:
         used = self.roster.directories()
         for folder in self.folders.values():
             try:
-                self.each.append(self._depot(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
+                self.each.append(self._directory(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
             except (Absent, IndexLost, NoRoom) as error:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
                 event = Event.OPEN_POSTPONED if folder.path in self._expected else Event.OPEN_FAILED
                 self.absent.report(folder.path, event, message_of(error))
         await trio.to_thread.run_sync(_warn_of_system_disk, self.each, self.roster)
         _warn_of_additions(self.each, used)
-        present = {depot.folder: depot.id for depot in self.each}
+        present = {directory.folder: directory.id for directory in self.each}
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
         except OSError as error:
@@ -199,61 +201,61 @@ class Depots:
         world, disk = self.world, self.hardware.disk_of(path)
         files_max = max(limits.volumes_open_min, self.hardware.volumes_open_max // max(1, len(self.folders)))
         needs_marker = devices.spans_namespaces(disk) and self.is_new_node() and not is_there(path)
-        directory = Directory(path, world.cluster_id, world.calls, world.space, expected, files_max)
+        storage = VolumeStorage(path, world.cluster_id, world.calls, world.space, expected, files_max)
         if needs_marker:
             try:
                 drives.mark(path)
             except OSError:
-                directory.close()
+                storage.close()
                 raise
         if self.owner is not None:
             self.owner.take(path)
         world.spindles.of(path).classify()
-        return directory, disk, self.hardware.class_of(path)
+        return storage, disk, self.hardware.class_of(path)
 
-    def _depot(self, opened: Opened) -> Depot:
-        directory, disk, disk_class = opened
-        return Depot(directory, self.folders[directory.folder].capacity_bytes, self.world, disk, disk_class)
+    def _directory(self, opened: Opened) -> BlobDirectory:
+        storage, disk, disk_class = opened
+        return BlobDirectory(storage, self.folders[storage.folder].capacity_bytes, self.world, disk, disk_class)
 
     def is_new_node(self) -> bool:
         """True until the directories of the first start have been opened."""
         return not self.roster.directories()
 
     async def close(self) -> None:
-        for depot in self.each:
-            await depot.close()
+        for directory in self.each:
+            await directory.close()
 
     def enter(self, folder: BlobsFolder, opened: Opened) -> None:
         """Take a directory into service while the others serve."""
         self.folders[folder.path] = folder
         self._end_absence(folder.path)
-        depot = self._depot(opened)
-        names = devices.merged(each.own_disk for each in (*self.each, depot))
-        is_harmless = not depot.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
-        self.each, self._entered_at = [*self.each, depot], self.hardware.monotonic()
-        if depot.index.blobs_count:
+        directory = self._directory(opened)
+        names = devices.merged(each.own_disk for each in (*self.each, directory))
+        is_harmless = not directory.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
+        self.each, self._entered_at = [*self.each, directory], self.hardware.monotonic()
+        if directory.index.blobs_count:
             self.touches.touch_all(self.newest_touch)  # its rows may lack touches
-        if depot.index.has_shards:
+        if directory.index.has_shards:
             self.shard_touches.touch_all(self.newest_touch)
-        if depot.index.volumes:
+        if directory.index.volumes:
             self._on_write(None)
         self.rearrange(0 if is_harmless else limits.disk_copies_max)  # it may bring the only copy of a blob
         self._notify()
 
-    async def take_out(self, depot: Depot, event: Event, cause: Message) -> None:
+    async def take_out(self, directory: BlobDirectory, event: Event, cause: Message) -> None:
         """Close a directory. It is absent from then on, in the state to which `event` leads."""
-        folder = depot.folder
-        depot.monitor.status.report(Event.CLOSED, cause)
+        folder = directory.folder
+        directory.monitor.status.report(Event.CLOSED, cause)
         self.returned.discard(folder)
-        self._last_usages[folder] = _usage_of(depot)
+        self._last_usages[folder] = _usage_of(directory)
         self.absent.report(folder, event, cause)
-        self.each = [each for each in self.each if each is not depot]
+        self.each = [each for each in self.each if each is not directory]
         self.lineup()
-        await self.close_one(depot)
+        await self.close_one(directory)
 
-    async def close_one(self, depot: Depot) -> None:
-        if not await depot.close():
-            self.left_open.append(depot)
+    async def close_one(self, directory: BlobDirectory) -> None:
+        if not await directory.close():
+            self.left_open.append(directory)
 
     def drop(self, path: Path) -> None:
         """Forget an absent directory."""
@@ -273,8 +275,8 @@ class Depots:
 
     def lineup(self) -> Lineup:
         """The directories in service now. One may fail in any thread: the listeners hear of it here at the latest."""
-        for depot in self._lineup.serving:
-            if depot.directory.offline is not None:
+        for directory in self._lineup.serving:
+            if directory.offline is not None:
                 self.rearrange()
                 self._notify()
                 break
@@ -284,7 +286,7 @@ class Depots:
         """Call this after the directories, or the number of copies, have changed."""
         before = self._lineup.serving
         self._line_up()
-        gone = [depot for depot in before if depot not in self._lineup.serving]
+        gone = [directory for directory in before if directory not in self._lineup.serving]
         self.suspect(None, lost_count + sum(not each.is_leaving or each.index.blobs_count > 0 for each in gone))
         if self._lineup.serving != before:
             self._on_shard_loss(None)
@@ -292,24 +294,31 @@ class Depots:
             listener()
 
     def _line_up(self) -> None:
-        names = devices.merged(depot.own_disk for depot in self.each)
-        self._classes.update(depot.disk_class for depot in self.each)
-        for depot in self.each:
-            depot.disk, depot.is_leaving = names[depot.own_disk], self.roster.is_leaving(depot.id)
-        serving = tuple(depot for depot in self.each if depot.offline is None)
-        sharing = Counter((depot.disk, depot.device) for depot in serving if depot.capacity_bytes is None)
+        names = devices.merged(directory.own_disk for directory in self.each)
+        self._classes.update(directory.disk_class for directory in self.each)
+        for directory in self.each:
+            directory.disk, directory.is_leaving = names[directory.own_disk], self.roster.is_leaving(directory.id)
+        serving = tuple(directory for directory in self.each if directory.offline is None)
+        sharing = Counter(
+            (directory.disk, directory.device) for directory in serving if directory.capacity_bytes is None
+        )
         sizes = [
-            (depot.disk, depot.capacity_bytes or depot.size_bytes // max(1, sharing[depot.disk, depot.device]))
-            for depot in serving
+            (
+                directory.disk,
+                directory.capacity_bytes or directory.size_bytes // max(1, sharing[directory.disk, directory.device]),
+            )
+            for directory in serving
         ]
-        sizes = [(disk, 0 if depot.is_leaving else size) for depot, (disk, size) in zip(serving, sizes, strict=True)]
+        sizes = [
+            (disk, 0 if directory.is_leaving else size) for directory, (disk, size) in zip(serving, sizes, strict=True)
+        ]
         copies_count = max(1, min(self.copies_count, disks_count(serving)))
-        candidates = zip((depot.id for depot in serving), weights_of(sizes, copies_count), strict=True)
+        candidates = zip((directory.id for directory in serving), weights_of(sizes, copies_count), strict=True)
         self._lineup = Lineup(serving, disks_count(serving), copies_count, tuple(candidates))
         if self.uses_tiers and (ssds := tiers.headrooms_of([each for each in serving if not each.is_leaving])):
-            ids = [depot.id for depot in serving]
+            ids = [directory.id for directory in serving]
             small, large = (zip(ids, each, strict=True) for each in tiered_weights(sizes, ssds, copies_count))
-            tier = frozenset(depot for depot in serving if depot.disk in ssds)
+            tier = frozenset(directory for directory in serving if directory.disk in ssds)
             self._lineup = replace(self._lineup, candidates=tuple(small), ssds=tier, large_candidates=tuple(large))
 
     def suspect(self, partition: Partition | None, lost_count: int) -> None:
@@ -319,13 +328,13 @@ class Depots:
 
     def usage(self) -> DiskUsage:
         self.lineup()
-        found = {depot: _usage_of(depot) for depot in self.each}
+        found = {directory: _usage_of(directory) for directory in self.each}
         lineup = self.lineup()  # asking for its space may take a directory offline
         takers = lineup.takers(lineup.copies_count)
-        for depot in found:
-            if depot not in takers:
-                found[depot] = replace(found[depot], is_writable=False, room_bytes=0)
-        serving = [found[depot] for depot in lineup.serving]
+        for directory in found:
+            if directory not in takers:
+                found[directory] = replace(found[directory], is_writable=False, room_bytes=0)
+        serving = [found[directory] for directory in lineup.serving]
         systems = {each.device: each for each in serving}.values()
         return DiskUsage(
             sum(each.size_bytes for each in systems),
@@ -342,7 +351,7 @@ class Depots:
         last = self._last_usages.get(path) or DirectoryUsage(str(path), 0, 0, 0, 0, False)
         known = self.roster.id_at(path)  # which directory belongs there; it may be open at another path
         name = last.id if known is None else DirectoryId(known.hex())
-        name = DirectoryId("") if any(depot.name == name for depot in self.each) else name
+        name = DirectoryId("") if any(directory.name == name for directory in self.each) else name
         is_leaving = path in self.absent.in_state(State.RELEASED)
         return replace(last, id=name, offline="" if is_leaving else str(cause), is_leaving=is_leaving)
 
@@ -350,18 +359,20 @@ class Depots:
         """Reopen the directories that this may repair."""
         async with self.changing:
             with trio.CancelScope(shield=True):
-                for depot in self.each:
-                    if self.may_revive(depot):
-                        self._revived.update([depot.id] if depot.monitor.status.state is State.INDEX_LOST else [])
-                        self._expected[depot.folder] = depot.id
-                        await self.take_out(depot, Event.OPEN_POSTPONED, Message("blobs.reopening"))
+                for directory in self.each:
+                    if self.may_revive(directory):
+                        self._revived.update(
+                            [directory.id] if directory.monitor.status.state is State.INDEX_LOST else []
+                        )
+                        self._expected[directory.folder] = directory.id
+                        await self.take_out(directory, Event.OPEN_POSTPONED, Message("blobs.reopening"))
                 for path in self.absent.in_state(*RETRIED):
                     await self.open_again(path, self._expected[path])
 
-    def may_revive(self, depot: Depot) -> bool:
+    def may_revive(self, directory: BlobDirectory) -> bool:
         """A broken index is rebuilt once; a second fault has other causes."""
-        state = depot.monitor.status.state
-        return state is State.INDEX_STUCK or (state is State.INDEX_LOST and depot.id not in self._revived)
+        state = directory.monitor.status.state
+        return state is State.INDEX_STUCK or (state is State.INDEX_LOST and directory.id not in self._revived)
 
     async def open_again(self, path: Path, expected: bytes) -> None:
         """While too many files are open, a later call tries again; any other error is final."""
@@ -386,10 +397,10 @@ class Depots:
             found = replace(found, is_shared=True)
         if self.hardware.capacity_bytes is None:
             return found
-        held_bytes = sum(depot.index.held_bytes for depot in self.each if depot.offline is None)
+        held_bytes = sum(directory.index.held_bytes for directory in self.each if directory.offline is None)
         return replace(found, spare_bytes=self.hardware.capacity_bytes - held_bytes)
 
-    def _on_damage(self, depot: Depot, key: Key) -> None:
+    def _on_damage(self, directory: BlobDirectory, key: Key) -> None:
         """Take a directory with many damaged records offline if the others can take its place. Otherwise it stays in
         service, for the sake of its good copies. So does one with shards: only the plan knows how many it can spare."""
         if is_shard(key):
@@ -397,15 +408,15 @@ class Depots:
         else:
             self.damaged_count += 1
             self.suspect(partition_of(digest_in(key)), 1)
-            if (place := depot.lookups.row_of(key)) is not None:  # else its index is lost, which is reported too
+            if (place := directory.lookups.row_of(key)) is not None:  # else its index is lost, which is reported too
                 for listener in self.on_damages:
                     listener(BlobRef(digest_in(key), place.length))
-        if not depot.reads.damages_too_often() or depot.offline is not None or depot.index.has_shards:
+        if not directory.reads.damages_too_often() or directory.offline is not None or directory.index.has_shards:
             return
-        others = [other for other in self.lineup().serving if other is not depot]
+        others = [other for other in self.lineup().serving if other is not directory]
         room_bytes = sum(other.room_bytes() for other in others)
-        if disks_count(others) >= self.lineup().copies_count and room_bytes > depot.index.held_bytes:
-            depot.directory.report_fault(Message("blobs.much-damage", count=limits.damages_per_minute_max))
+        if disks_count(others) >= self.lineup().copies_count and room_bytes > directory.index.held_bytes:
+            directory.monitor.report_fault(Message("blobs.much-damage", count=limits.damages_per_minute_max))
 
     def _on_shard_loss(self, digest: Digest | None) -> None:
         for listener in self.on_shard_losses:
@@ -425,31 +436,31 @@ class Depots:
             listener()
 
 
-def _usage_of(depot: Depot) -> DirectoryUsage:
-    directory = depot.directory
-    space = Space(0, 0) if directory.offline is not None else directory.space()
+def _usage_of(directory: BlobDirectory) -> DirectoryUsage:
+    storage = directory.storage
+    space = Space(0, 0) if storage.offline is not None else storage.space()
     return DirectoryUsage(
-        path=str(directory.folder),
+        path=str(storage.folder),
         device=space.device,
         size_bytes=space.size_bytes,
         free_bytes=space.free_bytes,
-        blobs_count=0 if directory.offline is not None else directory.index.blobs_count,
-        is_writable=directory.offline is None and space.has_room(record_bytes(limits.blob_bytes_max)),
-        offline=str(directory.monitor.status.cause or ""),
-        damages_count=depot.reads.damages_count,
-        unreadable_volumes_count=directory.unreadable_count,
+        blobs_count=0 if storage.offline is not None else storage.index.blobs_count,
+        is_writable=storage.offline is None and space.has_room(record_bytes(limits.blob_bytes_max)),
+        offline=str(storage.monitor.status.cause or ""),
+        damages_count=directory.reads.damages_count,
+        unreadable_volumes_count=storage.unreadable_count,
         spare_bytes=space.spare_bytes,
-        room_bytes=0 if directory.offline is not None else max(0, space.room_bytes),
-        reclaimable_bytes=0 if directory.offline is not None else directory.reclaimable_bytes,
-        disk=depot.disk,
-        is_leaving=depot.is_leaving and directory.offline is None,
-        errors_count=directory.monitor.status.errors_count,
-        held_bytes=0 if directory.offline is not None else directory.index.held_bytes,
-        id=depot.name,
-        shards_count=0 if directory.offline is not None else directory.index.shards.held_count,
-        shard_bytes=0 if directory.offline is not None else directory.index.shards.held_bytes,
-        mount_point=depot.mount_point,
-        disk_class=depot.disk_class,
+        room_bytes=0 if storage.offline is not None else max(0, space.room_bytes),
+        reclaimable_bytes=0 if storage.offline is not None else storage.reclaimable_bytes,
+        disk=directory.disk,
+        is_leaving=directory.is_leaving and storage.offline is None,
+        errors_count=storage.monitor.status.errors_count,
+        held_bytes=0 if storage.offline is not None else storage.index.held_bytes,
+        id=directory.name,
+        shards_count=0 if storage.offline is not None else storage.index.shards.held_count,
+        shard_bytes=0 if storage.offline is not None else storage.index.shards.held_bytes,
+        mount_point=directory.mount_point,
+        disk_class=directory.disk_class,
     )
 
 
@@ -458,24 +469,24 @@ def _is_lack_of_files(error: Exception) -> bool:
     return isinstance(error, IndexStuck) or (isinstance(error, OSError) and error.errno in SCARCE)
 
 
-def _warn_of_additions(depots: Sequence[Depot], used: Mapping[Path, bytes]) -> None:
+def _warn_of_additions(directories: Sequence[BlobDirectory], used: Mapping[Path, bytes]) -> None:
     """Log the risk of each disk that the start command has added, since no plan has named it.
 
     `used`: the directories before this start, with their ids.
     """
-    present = {each.folder: each.id for each in depots} if used else {}
+    present = {each.folder: each.id for each in directories} if used else {}
     for folder, directory_id in present.items():
         if folder not in used and directory_id not in used.values():
             risk = str(Message("blobs.added-without-plan"))
             log.warning("blobs.added_without_plan", folder=str(folder), risk=risk)
 
 
-def _warn_of_system_disk(depots: Sequence[Depot], roster: Roster) -> None:
+def _warn_of_system_disk(directories: Sequence[BlobDirectory], roster: Roster) -> None:
     """Log a new directory on the system disk beside others on disks of their own: it is probably mistyped."""
-    new = [depot for depot in depots if roster.path_of(depot.id) is None]
-    if not new or len({depot.own_disk for depot in depots}) == 1:
+    new = [directory for directory in directories if roster.path_of(directory.id) is None]
+    if not new or len({directory.own_disk for directory in directories}) == 1:
         return
-    for folder in (str(depot.folder) for depot in new):
+    for folder in (str(directory.folder) for directory in new):
         if devices.mount_of(Path(os.path.realpath(folder))) != Path("/"):
             continue
         remedy = str(Message("blobs.remove-mistyped", path=folder))

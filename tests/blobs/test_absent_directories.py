@@ -41,7 +41,7 @@ async def test_a_loss_is_reported_before_the_usage_shows_it(machine: Machine) ->
         assert (machine.states()["a"], heard) == ("its mirror failed", [(None, 1)])
         await blobs.disks.release_failed()
         released = blobs.usage().directories[1]
-        assert (len(blobs.depots), released.disk, released.offline) == (1, "a", "its mirror failed")
+        assert (len(blobs.directories), released.disk, released.offline) == (1, "a", "its mirror failed")
 
 
 async def test_a_damaged_disk_stays_while_it_is_needed_for_the_copies(machine: Machine) -> None:
@@ -50,7 +50,7 @@ async def test_a_damaged_disk_stays_while_it_is_needed_for_the_copies(machine: M
         for number in range(limits.damages_per_minute_max):
             machine.rot("a", number)
             with pytest.raises(Damaged):
-                await machine.depot("a").reads.read(name_of(number), 0, 9)
+                await machine.directory("a").reads.read(name_of(number), 0, 9)
         assert machine.states() == {"a": "", "b": ""}
 
 

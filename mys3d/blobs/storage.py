@@ -53,8 +53,8 @@ class NewBlob(msgspec.Struct, frozen=True):
         return self.digest if self.flags == record.BLOB else record.shard_key(self.digest, self.flags - record.SHARD)
 
 
-class Directory:
-    """An open directory. `offline` says why it takes no more writes; its blobs can still be read."""
+class VolumeStorage:
+    """The open files of a directory. `offline` says why it takes no more writes; its blobs can still be read."""
 
     def __init__(
         self,

@@ -11,27 +11,27 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
-from mys3d.blobs import directory as directory_module
 from mys3d.blobs import index_ranges, record
-from mys3d.blobs.directory import Directory, NewBlob
+from mys3d.blobs import storage as storage_module
 from mys3d.blobs.identity import claim
 from mys3d.blobs.space import measure
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.volume import DiskCalls
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
 from tests.unreadable import fail_listings
 
-Open = Callable[[], Directory]
-Crash = Callable[[Directory], None]
+Open = Callable[[], VolumeStorage]
+Crash = Callable[[VolumeStorage], None]
 Build = Callable[..., tuple[Digest, bytes]]
 Write = Callable[..., NewBlob]
 
 
-def held(directory: Directory, *digests: Digest) -> list[bool]:
+def held(directory: VolumeStorage, *digests: Digest) -> list[bool]:
     return [directory.index.find(digest) is not None for digest in digests]
 
 
-def rows_of(directory: Directory) -> dict[Digest, tuple[int, ...]]:
+def rows_of(directory: VolumeStorage) -> dict[Digest, tuple[int, ...]]:
     names = [
         blob.digest
         for number in range(limits.partitions_count)
@@ -216,7 +216,7 @@ def test_a_volume_of_another_directory_is_refused(open_directory: Open, new_blob
     claim(tmp_path / "other", b"cluster of tests").release()
     shutil.copy(first.folder / "00000001.volume", tmp_path / "other" / "00000001.volume")
     with pytest.raises(Unavailable, match="another cluster or directory"):
-        Directory(tmp_path / "other", b"cluster of tests", DiskCalls(), measure)
+        VolumeStorage(tmp_path / "other", b"cluster of tests", DiskCalls(), measure)
     claim(tmp_path / "other", b"cluster of tests").release()  # the refusal released the lock
 
 
@@ -326,7 +326,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 def test_a_real_disk_that_becomes_full_refuses_writes_keeps_its_blobs_and_recovers(
     small_disk: Path, new_blob: Write, blob: Build
 ) -> None:
-    directory = Directory(small_disk / "blobs", b"cluster of tests", DiskCalls(), measure)
+    directory = VolumeStorage(small_disk / "blobs", b"cluster of tests", DiskCalls(), measure)
     held_count = 0
     with pytest.raises(Unavailable, match="too little free space"):
         for seed in range(100):
@@ -337,7 +337,7 @@ def test_a_real_disk_that_becomes_full_refuses_writes_keeps_its_blobs_and_recove
     with pytest.raises(Unavailable):
         directory.commit([new_blob(200)])
     directory.close()
-    reopened = Directory(small_disk / "blobs", b"cluster of tests", DiskCalls(), measure)
+    reopened = VolumeStorage(small_disk / "blobs", b"cluster of tests", DiskCalls(), measure)
     assert all(held(reopened, *(blob(seed, limits.MIB)[0] for seed in range(held_count))))
     (small_disk / "other").unlink()
     reopened.commit([new_blob(300)])
@@ -348,7 +348,7 @@ def test_a_new_directory_that_someone_else_made_is_made_durable(
     open_directory: Open, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     synced: list[Path] = []
-    monkeypatch.setattr(directory_module, "sync_folder", synced.append)
+    monkeypatch.setattr(storage_module, "sync_folder", synced.append)
     (tmp_path / "blobs").mkdir()
     open_directory().close()
     assert synced == [tmp_path]

@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 import pytest
 
-from mys3d.blobs.directory import Directory
 from mys3d.blobs.serving import compactor
+from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.store import BlobStore
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import Digest, partition_of
@@ -13,7 +13,7 @@ from mys3d.model.names import GcEpoch
 
 Open = Callable[[], BlobStore]
 Build = Callable[..., tuple[Digest, bytes]]
-Break = Callable[[Directory], None]
+Break = Callable[[VolumeStorage], None]
 EPOCH = GcEpoch(1)
 
 
@@ -24,7 +24,7 @@ async def test_a_broken_index_takes_its_directory_offline(
     name, data = blob(1)
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
-        break_index(blobs.depots[0].directory)
+        break_index(blobs.directories[0].storage)
         match question:
             case "holds":
                 assert not blobs.holds(name)
@@ -40,7 +40,7 @@ async def test_a_broken_index_takes_its_directory_offline(
             case _:
                 assert not blobs.holds(name)
                 assert not blobs.usage().is_writable
-        assert blobs.depots[0].offline is not None
+        assert blobs.directories[0].offline is not None
 
 
 async def test_damage_does_not_take_the_only_directory_offline(
@@ -53,8 +53,8 @@ async def test_damage_does_not_take_the_only_directory_offline(
             rot(blobs, blob(seed)[0])
             with pytest.raises(Damaged):
                 await blobs.read(blob(seed)[0], 0, 10)
-        assert blobs.depots[0].reads.damages_too_often()
-        assert blobs.depots[0].offline is None
+        assert blobs.directories[0].reads.damages_too_often()
+        assert blobs.directories[0].offline is None
         assert blobs.holds(blob(5)[0])
 
 
@@ -67,22 +67,22 @@ async def test_an_index_without_space_refuses_writes_and_stays_intact(
     name, data = blob(1)
     async with open_store() as blobs:
         await blobs.put(name, [data], EPOCH)
-        index = blobs.depots[0].directory.index
+        index = blobs.directories[0].index
         real, get = index._rows, index._get
-        break_index(blobs.depots[0].directory, FULL)
+        break_index(blobs.directories[0].storage, FULL)
         index._get = get  # what is there can be read
         with pytest.raises(Unavailable, match="has no space left"):
             await blobs.put(blob(2)[0], [blob(2)[1]], EPOCH)
         assert not blobs.forget(name, EPOCH)
-        await compactor.punch_dead(blobs.depots[0])
+        await compactor.punch_dead(blobs.directories[0])
         assert await blobs.read(name, 0, len(data)) == data
         rot(blobs, name)
         with pytest.raises(Damaged):
             await blobs.read(name, 0, len(data))
         assert not await blobs.have(name, EPOCH)
-        assert blobs.depots[0].offline is None
+        assert blobs.directories[0].offline is None
         index._rows = real
         await blobs.put(blob(2)[0], [blob(2)[1]], EPOCH)
         assert blobs.holds(blob(2)[0])
     async with open_store() as blobs:
-        assert blobs.depots[0].directory.recovered_count == 0  # the index was not given up
+        assert blobs.directories[0].storage.recovered_count == 0  # the index was not given up

@@ -16,7 +16,6 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import reclaiming, record
-from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import IndexLost, NoRoom
 from mys3d.blobs.record import Key
 from mys3d.blobs.serving.committer import Committer
@@ -24,6 +23,7 @@ from mys3d.blobs.serving.lookups import Lookups
 from mys3d.blobs.serving.reads import Reads
 from mys3d.blobs.serving.threads import DirectoryThreads
 from mys3d.blobs.space import Space
+from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.blobs.verify import Bad
 from mys3d.blobs.volume import DiskCalls
 from mys3d.disks import devices
@@ -37,7 +37,7 @@ log = structlog.get_logger("mys3d.blobs")
 
 
 class World(msgspec.Struct, frozen=True):
-    """What every depot of a store shares."""
+    """What every directory of a store shares."""
 
     cluster_id: bytes
     calls: DiskCalls
@@ -46,37 +46,37 @@ class World(msgspec.Struct, frozen=True):
     spindles: Spindles
     on_offline: Callable[[], None]  # called by any thread
     on_loss: Callable[[], None]  # called on the loop when held blobs were lost, and no reader knows it
-    on_damage: Callable[["Depot", Key], None]  # called on the loop, after a quarantine
+    on_damage: Callable[["BlobDirectory", Key], None]  # called on the loop, after a quarantine
     on_write: Callable[[Digest], None] = lambda _: None  # called on the loop, after a record has become durable
 
 
-class Depot:
+class BlobDirectory:
     """One open directory of the store."""
 
     def __init__(
-        self, directory: Directory, capacity_bytes: int | None, world: World, disk: str, disk_class: str = ""
+        self, storage: VolumeStorage, capacity_bytes: int | None, world: World, disk: str, disk_class: str = ""
     ) -> None:
-        self.directory, self.folder, self.index = directory, directory.folder, directory.index
-        self.monitor = directory.monitor
-        self.id = directory.identity.directory_id
+        self.storage, self.folder, self.index = storage, storage.folder, storage.index
+        self.monitor = storage.monitor
+        self.id = storage.identity.directory_id
         self.name = DirectoryId(self.id.hex())  # as plans name it
         self.own_disk = disk
         self.disk = disk  # also that of other directories with which it has a drive in common
         self.disk_class = disk_class  # as `LocalDisks.class_of`
         self.is_hard_disk = disk_class == devices.HDD
         self.capacity_bytes = capacity_bytes  # its weight; None: the size of its file system
-        space = directory.space()
+        space = storage.space()
         self.size_bytes, self.device, self.mount_point = space.size_bytes, space.device, space.mount_point
         self.is_leaving = False
         self.long_read = trio.Lock()  # two at once would make a hard disk seek between them
         self.is_probed = False  # True while a probe runs
         self.world = world
-        self.threads = DirectoryThreads(directory, world.spindles.of(directory.folder), world.monotonic)
-        self.lookups = Lookups(directory, self.threads)
-        self.reads = Reads(directory, self.threads, self.lookups, partial(world.on_damage, self))
+        self.threads = DirectoryThreads(storage, world.spindles.of(storage.folder), world.monotonic)
+        self.lookups = Lookups(storage, self.threads)
+        self.reads = Reads(storage, self.threads, self.lookups, partial(world.on_damage, self))
         self.freeing = trio.Lock()  # holes are punched, and volumes removed, in turn
         self._committer = Committer(self._commit, self._note_batch)
-        directory.monitor.status.subscribe(lambda _: world.on_offline())
+        storage.monitor.status.subscribe(lambda _: world.on_offline())
         self._committer.start()
 
     async def close(self) -> bool:
@@ -86,7 +86,7 @@ class Depot:
                 log.error("blobs.left_open", folder=str(self.folder), why=str(self.monitor.status.cause))
                 return False
             await self._committer.stop()
-            await trio.to_thread.run_sync(self.directory.close)
+            await trio.to_thread.run_sync(self.storage.close)
         return True
 
     def is_stalled(self) -> bool:
@@ -112,14 +112,14 @@ class Depot:
         """The configured capacity is that of the node, so it has to take all `copies_count` copies."""
         if self.offline is not None:
             return False
-        if self.directory.last_room_bytes >= wanted_bytes * copies_count + limits.disk_room_trusted_bytes:
+        if self.storage.last_room_bytes >= wanted_bytes * copies_count + limits.disk_room_trusted_bytes:
             return True
-        space = self.directory.space()
+        space = self.storage.space()
         is_allowed = space.spare_bytes is None or space.spare_bytes >= wanted_bytes * copies_count
         return is_allowed and space.has_room(wanted_bytes)
 
     def room_bytes(self) -> int:
-        return 0 if self.offline is not None else max(0, self.directory.space().room_bytes)
+        return 0 if self.offline is not None else max(0, self.storage.space().room_bytes)
 
     def is_writing(self, key: Key) -> bool:
         return self._committer.is_writing(key)
@@ -139,7 +139,7 @@ class Depot:
         return partial(self._committer.leave, self._committer.begin(blobs, on_end))
 
     def _commit(self, blobs: Sequence[NewBlob]) -> None:
-        self.threads.calls.run(lambda: self.threads.spindle.sync(self.directory.commit, blobs))
+        self.threads.calls.run(lambda: self.threads.spindle.sync(self.storage.commit, blobs))
 
     def _note_batch(self, keys: Sequence[Key], is_durable: bool) -> None:
         """A batch that has failed in its second volume has left records in the first."""
@@ -160,7 +160,7 @@ class Depot:
             if self.index.find(key) is not None:
                 raise Unavailable(self.offline or Message("blobs.not-quarantined", path=self.folder))
         async with self.freeing:
-            await self.threads.run(reclaiming.keep_quarantined, self.directory, found[0], seconds=seconds)
+            await self.threads.run(reclaiming.keep_quarantined, self.storage, found[0], seconds=seconds)
 
     def forget(self, key: Key) -> bool:
         """Delete a blob. Returns whether it was held."""
@@ -169,7 +169,7 @@ class Depot:
         if self.offline is not None:
             return False
         try:
-            self.directory.forget(key)
+            self.storage.forget(key)
         except NoRoom:  # it stays held until a later attempt
             return False
         except IndexLost as error:
@@ -178,14 +178,14 @@ class Depot:
         return is_held
 
 
-async def load_everywhere(depots: Sequence[Depot], keys: Sequence[Key]) -> None:
+async def load_everywhere(directories: Sequence[BlobDirectory], keys: Sequence[Key]) -> None:
     """Return when each directory has these rows in memory, or is offline."""
 
     async def load(lookups: Lookups) -> None:
         with contextlib.suppress(Unavailable):
             await lookups.look_up_in_thread(keys, math.inf)
 
-    if waiting := [depot.lookups for depot in depots if depot.lookups.may_wait(keys)]:
+    if waiting := [directory.lookups for directory in directories if directory.lookups.may_wait(keys)]:
         async with trio.open_nursery() as nursery:
             for lookups in waiting:
                 nursery.start_soon(load, lookups)
