@@ -15,6 +15,7 @@ PACKAGE = ROOT / "mys3d"
 LINES_MAX = 600
 FUNCTION_LINES_MAX = 60
 FOLDER_MODULES_MAX = 45
+METHODS_MAX = 30
 STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload", "UndoObject")
 STORING += ("AppendObject",)
 DELETING = ("DeleteObject", "DeleteObjects", "MarkReplica")
@@ -151,6 +152,20 @@ def test_a_running_node_asks_only_its_local_disks_for_identity_and_class() -> No
     """The exceptions compare a path that an operator has typed with the disks of the system."""
     asking = modules_outside_disks_with(r"devices(?:\.| import .*)(?:disk_of|is_rotational)\b(?!`)")
     assert asking == {"mys3d/admin/topology/disk_changes.py", "mys3d/backup/directories.py"}
+
+
+def test_the_drivers_of_disks_parse_no_sentence_and_no_job_branches_on_one() -> None:
+    parsing = modules_outside_disks_with(r"messages\.adapter import")
+    assert {name for name in parsing if name.startswith(("mys3d/blobs", "mys3d/consensus", "mys3d/node"))} == set()
+    assert {name for name in modules_outside_disks_with("has_wording") if name.startswith("mys3d/duties")} == set()
+
+
+def test_a_class_of_blobs_or_disks_has_no_more_methods_than_the_limit() -> None:
+    paths = (path for name in ("blobs", "disks") for path in (PACKAGE / name).rglob("*.py"))
+    classes = (node for path in paths for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef))
+    functions = ast.FunctionDef | ast.AsyncFunctionDef
+    counts = {each.name: sum(isinstance(node, functions) for node in each.body) for each in classes}
+    assert {name: count for name, count in counts.items() if count > METHODS_MAX} == {}
 
 
 def pages_for(module: Path) -> list[Path]:

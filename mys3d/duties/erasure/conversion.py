@@ -24,7 +24,6 @@ from mys3d.duties.repair.queue import rescan_seconds
 from mys3d.duties.repair.reference_walk import Interrupted, some_of, walk
 from mys3d.duties.window import Timing, closed_seconds, must_wait
 from mys3d.errors import Unavailable
-from mys3d.messages.adapter import has_wording
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout
@@ -247,7 +246,7 @@ class Conversion:
                 raise Interrupted
             owed = backlog.owed[partition]
             found = self._converter.obstacle(batch, partition, limits.blob_bytes_max)
-            if not found and has_wording(owed.obstacle, "shards.node-silent"):
+            if not found and owed.obstacle and owed.obstacle.find("shards.node-silent", "blobs.not-responding"):
                 backlog.lift(owed.obstacle)
             owed.obstacle, owed.is_passing = found, False
             if found:

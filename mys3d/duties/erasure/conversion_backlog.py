@@ -13,6 +13,7 @@ from itertools import islice, takewhile
 from typing import Final
 
 from mys3d import limits
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import Partition
@@ -30,7 +31,7 @@ class Owed:
     added_bytes: int = 0  # of those, since its last scan began
     retry_at: float = -math.inf
     attempt: int = 0
-    obstacle: str = ""
+    obstacle: Message | None = None
     failing_since: float = math.inf  # blobs of it were deferred in every attempt since then
     is_passing: bool = False  # the obstacle is a failure that the next attempt may not have, and is not reported yet
 
@@ -94,7 +95,7 @@ class ConversionBacklog:
             owed.bytes_count -= size
             self._ports.coding.bytes_to_convert -= size
 
-    def defer(self, blob: BlobRef, why: str) -> None:
+    def defer(self, blob: BlobRef, why: Message | None) -> None:
         """Leave a blob to the next scan of its partition."""
         at = self.young[blob.digest][1] if blob.digest in self.young else -math.inf
         self.settle(blob)
@@ -106,17 +107,17 @@ class ConversionBacklog:
             owed.is_passing = now - owed.failing_since < limits.conversion_failing_seconds
             self._ports.coding.bytes_to_convert += blob.length
 
-    def lift(self, obstacle: str) -> None:
+    def lift(self, obstacle: Message) -> None:
         """An obstacle has gone, so the partitions that it held up are due again."""
         for owed in self.owed.values():
             if owed.obstacle == obstacle:
-                owed.obstacle, owed.retry_at = "", -math.inf
+                owed.obstacle, owed.retry_at = None, -math.inf
         self.publish()
 
     def lift_all(self) -> None:
         """While no one checks the obstacles, none may be reported: they may have gone."""
         for owed in self.owed.values():
-            owed.obstacle, owed.retry_at, owed.failing_since = "", -math.inf, math.inf
+            owed.obstacle, owed.retry_at, owed.failing_since = None, -math.inf, math.inf
 
     def _owe(self, blob: BlobRef) -> Owed:
         owed = self.owed.setdefault(partition_of(blob.digest), Owed(self._ports.clock.monotonic(), is_counted=True))
@@ -169,5 +170,5 @@ class ConversionBacklog:
         status.bytes_to_convert = self._young_bytes + sum(owed.bytes_count for owed in every)
         status.is_counting = not all(owed.is_counted for owed in every)
         status.conversion_obstacle = next(
-            (owed.obstacle for owed in every if owed.obstacle and not owed.is_passing), ""
+            (str(owed.obstacle) for owed in every if owed.obstacle and not owed.is_passing), ""
         )

@@ -39,19 +39,19 @@ class ConversionRoom:
         if epoch >= self._step_epoch + limits.conversion_step_epochs:
             self._step.clear()
 
-    def obstacle(self, demand: Demand, *, frees_space: bool) -> str:
-        """Why the demand cannot be met now. Empty: it can."""
+    def obstacle(self, demand: Demand, *, frees_space: bool) -> Message | None:
+        """Why the demand cannot be met now. None: it can."""
         if self._spares_reserve(demand):
-            return ""
+            return None
         room_bytes, used_bytes = demand.room_bytes - self._batch[demand.key], self._step[demand.key]
         is_step_full = (
             used_bytes and 2 * self._nodes_count * (used_bytes + demand.needed_bytes) > room_bytes + used_bytes
         )
         if frees_space and is_step_full:
-            return str(Message("shards.room-coming", place=demand.name))
+            return Message("shards.room-coming", place=demand.name)
         if frees_space and room_bytes - demand.needed_bytes >= limits.conversion_reserve_bytes_min:
-            return ""
-        return str(Message("blobs.full", path=demand.name))
+            return None
+        return Message("blobs.full", path=demand.name)
 
     def take(self, demand: Demand) -> None:
         if not self._spares_reserve(demand):

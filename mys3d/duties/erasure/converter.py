@@ -23,7 +23,7 @@ from mys3d.engine.holdings import homes_holding, period_seconds
 from mys3d.engine.replicate import put_on
 from mys3d.engine.scheme import CopyScheme, present_copy_scheme
 from mys3d.engine.shard_holders import complete_in, put_shards
-from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
@@ -75,8 +75,8 @@ class Converter:
         disks_count = copies_per_node(replicas_of(scheme.layout), queries.settings(view).survive)
         return Batch(form, plan, scheme, touch, {member.id: member.name for member in members}, disks_count)
 
-    def obstacle(self, batch: Batch, partition: Partition, length: int) -> str:
-        """Why a blob of this partition keeps its form for now. Empty: it can be converted."""
+    def obstacle(self, batch: Batch, partition: Partition, length: int) -> Message | None:
+        """Why a blob of this partition keeps its form for now. None: it can be converted."""
         if why := self._absence(batch, partition):
             return why
         copies_count = len(batch.scheme.final_homes(partition)) * batch.disks_count
@@ -84,27 +84,27 @@ class Converter:
             batch.plan.base[partition]
         )
         demands = self._demands(batch, partition, length)
-        return next(filter(None, (self._room.obstacle(each, frees_space=frees_space) for each in demands)), "")
+        return next(filter(None, (self._room.obstacle(each, frees_space=frees_space) for each in demands)), None)
 
-    def _absence(self, batch: Batch, partition: Partition) -> str:
+    def _absence(self, batch: Batch, partition: Partition) -> Message | None:
         disks = self.load.disks
         if batch.form is Form.SHARDS and partition in batch.plan.moving:
-            return str(Message("status.rebalancing"))
+            return Message("status.rebalancing")
         for place in (slot.place for slot in batch.plan.target[partition] if batch.form is Form.SHARDS):
             name, usage = batch.names.get(place.node, place.node), self.load.directories.get(place.directory)
             if place.node not in disks:
-                return str(Message("shards.node-silent", node=name))
+                return Message("shards.node-silent", node=name)
             if usage is None:
-                return str(Message("shards.disk-offline", node=name))
+                return Message("shards.disk-offline", node=name)
             if usage.is_leaving:
-                return str(Message("shards.disk-leaving", node=name, path=usage.path))
+                return Message("shards.disk-leaving", node=name, path=usage.path)
         for node in batch.scheme.final_homes(partition) if batch.form is Form.COPIES else ():
             name = batch.names.get(node, node)
             if node not in disks:
-                return str(Message("shards.node-silent", node=name))
+                return Message("shards.node-silent", node=name)
             if disks[node].copies_count < batch.disks_count and any(each.offline for each in disks[node].directories):
-                return str(Message("shards.few-disks", node=name, count=batch.disks_count))
-        return ""
+                return Message("shards.few-disks", node=name, count=batch.disks_count)
+        return None
 
     def _demands(self, batch: Batch, partition: Partition, length: int) -> list[Demand]:
         demands = []
@@ -120,11 +120,11 @@ class Converter:
             demands.append(Demand(node, batch.names.get(node, node), size, room, length))
         return demands
 
-    async def convert(self, batch: Batch, waiting: deque[BlobRef]) -> dict[BlobRef, str]:
+    async def convert(self, batch: Batch, waiting: deque[BlobRef]) -> dict[BlobRef, Message | None]:
         """Take blobs from `waiting`, for a time that is short against an epoch, and propose their form.
 
         Returns those taken, at least one, each with why it failed, if it did. Raises Unavailable."""
-        results: dict[BlobRef, str] = {}
+        results: dict[BlobRef, Message | None] = {}
         until = trio.current_time() + min(limits.conversion_batch_seconds, period_seconds(self._ports) / 4)
         begun: list[BlobRef] = []
 
@@ -153,7 +153,7 @@ class Converter:
             return queries.form_of(self._ports.registry.view(), blob.digest) not in (None, batch.form)
         return True
 
-    async def _store(self, batch: Batch, blob: BlobRef) -> str:
+    async def _store(self, batch: Batch, blob: BlobRef) -> Message | None:
         """Make a blob durable in all places of its new form. Returns why that failed."""
         ports, slots = self._ports, batch.plan.target[partition_of(blob.digest)]
         try:
@@ -165,8 +165,8 @@ class Converter:
                 await self._put_copies(batch, blob, data)
         except (Unavailable, Damaged) as error:
             FAILED.add(1)
-            return str(error) or type(error).__name__
-        return ""
+            return _cause_of(error)
+        return None
 
     async def _put_copies(self, batch: Batch, blob: BlobRef, data: Bytes) -> None:
         """No other node takes the place of a home. Raises Unavailable."""
@@ -180,9 +180,9 @@ class Converter:
             causes = tuple(Message("status.on-node", node=name, cause=cause) for name, cause in named)
             raise Unavailable(Message("status.clauses", clauses=causes))
 
-    async def _commit(self, batch: Batch, stored: Sequence[BlobRef]) -> dict[BlobRef, str]:
+    async def _commit(self, batch: Batch, stored: Sequence[BlobRef]) -> dict[BlobRef, Message | None]:
         """Returns those whose form may not have changed, each with the reason."""
-        results: dict[BlobRef, str] = {}
+        results: dict[BlobRef, Message | None] = {}
         try:
             try:
                 await self._propose(batch, stored)
@@ -191,10 +191,10 @@ class Converter:
                     raise
                 batch = batch._replace(touch=queries.gc_epoch(self._ports.registry.view()))
                 complete = await self._confirm(batch, stored)
-                results = {blob: str(Message("shards.unconfirmed")) for blob in stored if blob not in complete}
+                results = {blob: Message("shards.unconfirmed") for blob in stored if blob not in complete}
                 await self._propose(batch, complete)
         except (Rejected, Unavailable, OutcomeUnknown) as error:
-            results = dict.fromkeys(stored, str(error) or type(error).__name__)
+            results = dict.fromkeys(stored, _cause_of(error))
         FAILED.add(len(results))
         return results
 
@@ -210,3 +210,7 @@ class Converter:
             holders = await homes_holding(self._ports, batch.scheme, blobs, batch.touch)
             return [blob for blob in blobs if holders[blob] >= set(batch.scheme.final_homes(partition_of(blob.digest)))]
         return await complete_in(self._ports, batch.plan, blobs, batch.touch)
+
+
+def _cause_of(error: Exception) -> Message:
+    return message_of(error).received_as(str(error) or type(error).__name__)

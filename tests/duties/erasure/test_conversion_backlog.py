@@ -4,6 +4,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.erasure.conversion_backlog import ConversionBacklog
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.shards import Goal
 
@@ -35,6 +36,6 @@ async def test_an_obstacle_that_has_gone_is_lifted_from_all_partitions(make_grid
     backlog = ConversionBacklog(ports)
     backlog.follow(Goal.SHARDS, frozenset({1, 2}), 0.0)
     for owed in backlog.owed.values():
-        owed.obstacle, owed.retry_at = "n2 does not answer", 1e12
-    backlog.lift("n2 does not answer")
+        owed.obstacle, owed.retry_at = Message("shards.node-silent", node="n2"), 1e12
+    backlog.lift(Message("shards.node-silent", node="n2"))
     assert not ports.coding.conversion_obstacle and backlog.due_at(2) < 1e12
