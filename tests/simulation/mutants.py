@@ -359,7 +359,7 @@ def no_sweep(stack: ExitStack) -> None:
 # --- the disks of one machine
 
 
-@mutant("writes continue without a mirror, and the list still names it", "two-disks")
+@mutant("writes continue without a mirror, and the list still names it", "changing-disks")
 def list_not_changed(stack: ExitStack) -> None:
     stack.enter_context(patch.object(MirrorList, "record_losses", lambda mirrors: mirrors.unrecorded.clear()))
 
