@@ -43,9 +43,7 @@ class _Room(msgspec.Struct, frozen=True):
         staying = [directory for directory in self.lineup.order(blob.digest, blob.length) if not directory.is_leaving]
         held = {directory.disk: directory for directory in reversed(staying) if directory in holders}
         order = [held.get(directory.disk, directory) for directory in staying]
-        return choose(
-            order, count, lambda directory: directory in holders or directory in self.ample, self.roomy.__contains__
-        )
+        return choose(order, count, lambda each: each in holders or each in self.ample, self.roomy.__contains__)
 
 
 class Balance:
@@ -201,7 +199,7 @@ def _misplaced(room: _Room, rows: dict[BlobDirectory, Rows]) -> list[Misplaced]:
         moving = sum(directory not in directories for directory in room.keepers(blob, directories, wanted))
         moving = max(moving, wanted - disks_count([directory for directory in directories if not directory.is_leaving]))
         has_surplus = len(directories) > wanted and (
-            not room.lacks_disks or any(directory.is_leaving for directory in directories)
+            not room.lacks_disks or any(each.is_leaving for each in directories)
         )
         if moving or has_surplus or blob.digest in damaged:
             found.append(Misplaced(blob, count, 0, moving))

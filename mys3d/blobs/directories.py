@@ -121,9 +121,7 @@ class BlobDirectories:
             *(self._on_offline, self._notify, self._on_damage, self._on_write),
         )
         self._lineup = Lineup((), 0, 1, ())
-        self.left_open: Final[
-            list[BlobDirectory]
-        ] = []  # closed once their disks answer, so that these can be unmounted
+        self.left_open: Final[list[BlobDirectory]] = []  # closed once their disks answer, so they can be unmounted
         self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
         self._expected: Final[dict[Path, bytes]] = {}  # the ids of absent ones whose opening was postponed
         self._last_usages: Final[dict[Path, DirectoryUsage]] = {}  # of absent ones that were open
@@ -299,19 +297,12 @@ class BlobDirectories:
         for directory in self.each:
             directory.disk, directory.is_leaving = names[directory.own_disk], self.roster.is_leaving(directory.id)
         serving = tuple(directory for directory in self.each if directory.offline is None)
-        sharing = Counter(
-            (directory.disk, directory.device) for directory in serving if directory.capacity_bytes is None
-        )
+        sharing = Counter((each.disk, each.device) for each in serving if each.capacity_bytes is None)
         sizes = [
-            (
-                directory.disk,
-                directory.capacity_bytes or directory.size_bytes // max(1, sharing[directory.disk, directory.device]),
-            )
-            for directory in serving
+            (each.disk, each.capacity_bytes or each.size_bytes // max(1, sharing[each.disk, each.device]))
+            for each in serving
         ]
-        sizes = [
-            (disk, 0 if directory.is_leaving else size) for directory, (disk, size) in zip(serving, sizes, strict=True)
-        ]
+        sizes = [(disk, 0 if each.is_leaving else size) for each, (disk, size) in zip(serving, sizes, strict=True)]
         copies_count = max(1, min(self.copies_count, disks_count(serving)))
         candidates = zip((directory.id for directory in serving), weights_of(sizes, copies_count), strict=True)
         self._lineup = Lineup(serving, disks_count(serving), copies_count, tuple(candidates))
@@ -361,9 +352,8 @@ class BlobDirectories:
             with trio.CancelScope(shield=True):
                 for directory in self.each:
                     if self.may_revive(directory):
-                        self._revived.update(
-                            [directory.id] if directory.monitor.status.state is State.INDEX_LOST else []
-                        )
+                        if directory.monitor.status.state is State.INDEX_LOST:
+                            self._revived.add(directory.id)
                         self._expected[directory.folder] = directory.id
                         await self.take_out(directory, Event.OPEN_POSTPONED, Message("blobs.reopening"))
                 for path in self.absent.in_state(*RETRIED):

@@ -235,11 +235,7 @@ class StoreDisks:
 
     async def release_failed(self) -> None:
         directories = self._directories
-        failed = [
-            directory
-            for directory in directories.each
-            if directory.offline is not None and not directories.may_revive(directory)
-        ]
+        failed = [each for each in directories.each if each.offline is not None and not directories.may_revive(each)]
         async with directories.changing:
             for directory in failed:
                 if directory in directories.each:

@@ -55,11 +55,7 @@ class Maintenance:
         looked_at = trio.current_time()
         while True:
             await self._rest()
-            staying = [
-                directory
-                for directory in self._directories.each
-                if directory.offline is None and not directory.is_leaving
-            ]
+            staying = [each for each in self._directories.each if each.offline is None and not each.is_leaving]
             pressures = {directory: directory.storage.space().pressure for directory in staying}
             pause_seconds = (1 - max(pressures.values(), default=0)) * limits.compaction_pause_seconds
             if trio.current_time() - looked_at >= pause_seconds:
@@ -89,8 +85,6 @@ class Maintenance:
             blockers = [await compactor.compact(directory, goal) for directory in self._directories.each]
         blockers += [Message("reclaim.disk-offline", path=folder) for folder in self._directories.absent]
         if purges:
-            unreadable = [
-                directory.folder for directory in self._directories.each if directory.storage.unreadable_count
-            ]
+            unreadable = [each.folder for each in self._directories.each if each.storage.unreadable_count]
             blockers += [Message("reclaim.unreadable-volumes", path=folder) for folder in unreadable]
         return [blocker for blocker in blockers if blocker]

@@ -46,9 +46,7 @@ class StoreOrder:
 
     @property
     def hard_disks_count(self) -> int:
-        return disks_count(
-            [directory for directory in self._directories.each if directory.is_hard_disk and directory.offline is None]
-        )
+        return disks_count([each for each in self._directories.each if each.is_hard_disk and each.offline is None])
 
     async def positions(self, digests: Sequence[Digest]) -> list[Stretch | None]:
         found = await self._first_records(digests)

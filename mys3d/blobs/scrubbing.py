@@ -33,18 +33,14 @@ async def verify(directories: Sequence[BlobDirectory], after: str, bytes_max: in
     """As `Blobs.verify`."""
     cursors = [parse_cursor(text) for text in after.split(_SEPARATOR)]
     reached = {name: _At(volume, offset) for name, volume, offset in cursors}
-    left = sorted(
-        (directory for directory in directories if directory.name >= cursors[0][0]), key=lambda directory: directory.id
-    )
+    left = sorted((each for each in directories if each.name >= cursors[0][0]), key=lambda each: each.id)
     while left and left[0].offline is not None:
         del left[0]
     if not left:
         return Verification(None, 0, 0, ())
     at = {directory: reached.get(directory.name, _At()) for directory in left}
     first = left[0]
-    followers = [
-        directory for directory in left[1:] if _has_shards_on_hard_disk(directory) and _has_shards_on_hard_disk(first)
-    ]
+    followers = [each for each in left[1:] if _has_shards_on_hard_disk(each) and _has_shards_on_hard_disk(first)]
     step = await _step(first, at[first], min(bytes_max, limits.scrub_shards_bytes_max) if followers else bytes_max)
     steps = {first: step}
     if step.next_offset is None:
@@ -99,6 +95,6 @@ def _summed(after: str | None, steps: dict[BlobDirectory, Step]) -> Verification
         sum(step.blobs_count for _, step in every),
         sum(step.bytes_count for _, step in every),
         tuple(blob for _, step in every for blob in damaged_of(step.bad)),
-        tuple(directory.shard_at(bad.key) for directory, step in every for bad in step.bad if is_shard(bad.key)),
-        tuple(directory.shard_at(key) for directory, step in every for key in step.shards),
+        tuple(each.shard_at(bad.key) for each, step in every for bad in step.bad if is_shard(bad.key)),
+        tuple(each.shard_at(key) for each, step in every for key in step.shards),
     )

@@ -107,23 +107,17 @@ class StoreShards:
         async with trio.open_nursery() as nursery:
             for directory, keys in shares.items():
                 nursery.start_soon(_verify, directory, keys, sound)
-        held = {
-            (directory, key): place for directory, key in sound if (place := directory.lookups.find(key)) is not None
-        }
+        held = {(each, key): place for each, key in sound if (place := each.lookups.find(key)) is not None}
         for (directory, key), place in held.items():
             if touch > place.touch or directory.is_writing(key):
                 self._touches.touch(key + directory.id, touch)
         return held
 
     async def read(self, digest: Digest, number: int, start: int, stop: int) -> Bytes | None:
-        return await self._read(
-            digest, number, lambda directory, key, seconds: directory.reads.read(key, start, stop, seconds)
-        )
+        return await self._read(digest, number, lambda each, key, seconds: each.reads.read(key, start, stop, seconds))
 
     async def read_whole(self, digest: Digest, number: int) -> Shard | None:
-        return await self._read(
-            digest, number, lambda directory, key, seconds: directory.reads.read_shard(key, seconds)
-        )
+        return await self._read(digest, number, lambda each, key, seconds: each.reads.read_shard(key, seconds))
 
     async def join(self, digest: Digest, room: memoryview) -> bool:
         """The disks are read in parallel, and nothing is read or hashed on the loop."""
@@ -163,9 +157,7 @@ class StoreShards:
     def _attempts(self, key: Key) -> list[tuple[BlobDirectory, float]]:
         """Where to read, and for how long. Of several holders, each gets a short turn first."""
         answering = (
-            directory
-            for directory in self._directories.each
-            if directory.offline is None or not directory.lookups.may_wait([key])
+            each for each in self._directories.each if each.offline is None or not each.lookups.may_wait([key])
         )
         holders = [directory for directory in answering if directory.lookups.row_of(key) is not None]
         holders.sort(key=lambda directory: (directory.offline is not None, directory.is_stalled()))
@@ -189,9 +181,8 @@ class StoreShards:
         for directory in self._directories.each:
             try:
                 for key, _ in await directory.lookups.shards_of([digest]):
-                    if (
-                        found := await directory.reads.fingerprint(key, directory.threads.patience_seconds())
-                    ) is not None:
+                    found = await directory.reads.fingerprint(key, directory.threads.patience_seconds())
+                    if found is not None:
                         records.append(Fingerprinted(directory.shard_at(key), found[1]))
             except IndexLost as error:
                 directory.monitor.report_index(error)
@@ -294,18 +285,14 @@ def _record_at(at: ShardAt, serving: dict[DirectoryId, BlobDirectory]) -> _Recor
 
 
 def _first_record(directories: Sequence[BlobDirectory], key: Key) -> tuple[Reads, Place] | None:
-    return next(
-        ((directory.reads, place) for directory in directories if (place := directory.lookups.find(key)) is not None),
-        None,
-    )
+    return next(((each.reads, place) for each in directories if (place := each.lookups.find(key)) is not None), None)
 
 
 async def _verify(directory: BlobDirectory, keys: Sequence[Key], sound: list[_Record]) -> None:
     for key in keys:
         await trio.lowlevel.checkpoint()  # cached shards are verified without yielding
-        if not directory.threads.is_hung() and await directory.reads.is_sound(
-            key, directory.threads.patience_seconds()
-        ):
+        threads = directory.threads
+        if not threads.is_hung() and await directory.reads.is_sound(key, threads.patience_seconds()):
             sound.append((directory, key))
 
 

@@ -106,9 +106,8 @@ class BlobStore:
         self.order = StoreOrder(self._directories, self.disks, self._likely)
         self.tiers = Tiers(self._directories)
         self.is_quiet: Callable[[], bool] = lambda: False  # True: the disks are looked after less often
-        self._maintenance = Maintenance(
-            self._directories, self.disks, self.tiers, lambda: self.is_quiet()
-        )  # it is replaced
+        # The node replaces `is_quiet` later.
+        self._maintenance = Maintenance(self._directories, self.disks, self.tiers, lambda: self.is_quiet())
         self.locations = Locations(self._directories, self.disks, self._likely)
 
     @property
@@ -241,11 +240,7 @@ class BlobStore:
         for directory in self._likely(digest):
             yield directory, patience
         serving = [directory for directory in self.directories if directory.offline is None]
-        holders = [
-            directory
-            for directory in serving
-            if directory.lookups.may_wait([digest]) or directory.lookups.find(digest) is not None
-        ]
+        holders = [each for each in serving if each.lookups.may_wait([digest]) or each.lookups.find(digest) is not None]
         for directory in sorted(holders, key=lambda directory: directory.threads.stalled_seconds()):
             yield directory, math.inf
 
@@ -316,11 +311,7 @@ class BlobStore:
         await load_everywhere(self.directories, keys)
 
     def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[BlobRef]:
-        found = {
-            blob.digest: blob
-            for directory in self.directories
-            for blob in directory.lookups.stored(partition, first, last)
-        }
+        found = {blob.digest: blob for each in self.directories for blob in each.lookups.stored(partition, first, last)}
         return [found[digest] for digest in sorted(found)]
 
     def touched(self, digest: Digest) -> GcEpoch:

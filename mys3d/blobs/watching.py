@@ -21,11 +21,7 @@ async def watch(directories: BlobDirectories, is_quiet: Callable[[], bool]) -> N
     async with trio.open_nursery() as nursery:
         while True:
             await next_tick(limits.disk_probe_seconds)
-            looks = {
-                directory: looks.get(directory, 0) + 1
-                for directory in directories.each
-                if _hangs_alone(directories, directory)
-            }
+            looks = {each: looks.get(each, 0) + 1 for each in directories.each if _hangs_alone(directories, each)}
             for directory, count in looks.items():
                 # Looks count as well as time: after a pause of this process, all calls have taken long.
                 is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2

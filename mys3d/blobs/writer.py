@@ -145,11 +145,7 @@ class Writer:
 
     def places(self, digest: Digest) -> dict[BlobDirectory, Place]:
         """The directories in service that hold a blob."""
-        return {
-            directory: place
-            for directory in self._directories.each
-            if (place := directory.lookups.find(digest)) is not None
-        }
+        return {each: place for each in self._directories.each if (place := each.lookups.find(digest)) is not None}
 
     async def verified(self, digest: Digest, holders: Sequence[BlobDirectory], disks_min: int) -> list[BlobDirectory]:
         """As many of `holders` as are wanted, on different disks in service, whose copy is known to be right."""
@@ -220,9 +216,7 @@ class Writer:
                 if len(writes.errors) > errors_count:  # refused at once
                     continue
                 if not any(directory.offline is None for job in pending for directory in job.running):
-                    if (
-                        self._directories.lineup() is not lineup
-                    ):  # a disk that was counted on has just failed in its thread
+                    if self._directories.lineup() is not lineup:  # a disk that was counted on has just failed
                         continue
                     whys = [message_of(error) for error in writes.errors]
                     whys += filter(None, (directory.offline for directory in self._directories.each))
@@ -251,11 +245,7 @@ class Writer:
         shares: dict[BlobDirectory, list[Job]] = {}
         for job in jobs:
             count, allowed = counts[job.disks_min], takers[job.disks_min] if job.targets is None else job.targets
-            order = [
-                directory
-                for directory in lineup.writing_order(job.blob.digest, job.blob.length)
-                if directory in allowed
-            ]
+            order = [each for each in lineup.writing_order(job.blob.digest, job.blob.length) if each in allowed]
             if job.done or job.running or job.refused:
                 covered = {d.disk for d in _serving([*job.done, *(d for d in job.running if d not in stalled)])}
                 order = [d for d in order if d.disk not in covered and d not in (*job.running, *job.refused)]
@@ -270,9 +260,7 @@ class Writer:
         if job.done or job.running or job.refused or job.targets is not None:
             return []
         first = lineup.writing_order(job.blob.digest, job.blob.length)[: self.wanted(job.disks_min)]
-        return (
-            first if disks_count([directory for directory in first if not directory.is_leaving]) == len(first) else []
-        )
+        return first if disks_count([each for each in first if not each.is_leaving]) == len(first) else []
 
     def _touch_joined(self, directory: BlobDirectory, jobs: Sequence[Job]) -> None:
         for job in jobs:
