@@ -245,10 +245,13 @@ class FileDisk:
             if length != segment.length:
                 raise OSError(errno.ESTALE, f"expected {segment.length} bytes, found {length}", str(segment.path))
 
-    def continue_copy(self, source: "FileDisk") -> None:
-        """Append to a byte-for-byte copy of the segments of `source`, with its term and vote."""
+    def stored_term(self) -> TermRecord:
+        """Read the term and the vote from the disk."""
+        return self._load_term(is_new=False)
+
+    def continue_copy(self, source: "FileDisk", term: TermRecord) -> None:
+        """Append to a byte-for-byte copy of the segments of `source`, with its `stored_term`."""
         self.segments = [replace(each, path=self.directory / each.path.name) for each in source.segments]
-        term = source._load_term(is_new=False)
         self._write_term(term.term, term.vote)
         self._file = os.open(self.segments[-1].path, os.O_WRONLY | os.O_APPEND)
 

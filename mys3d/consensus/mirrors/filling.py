@@ -23,6 +23,7 @@ from mys3d.consensus.generations import Checkpoint
 from mys3d.consensus.mirrors.alignment import INCARNATION_NAME
 from mys3d.consensus.mirrors.journal import MirroredJournal
 from mys3d.consensus.mirrors.mirror_list import (
+    PLANNED,
     Mirror,
     MirrorList,
     Place,
@@ -75,6 +76,13 @@ class Filling:
         self._tables: dict[str, int] = {}  # the files of the registry that were copied, and their lengths
         self._ends: dict[str, tuple[int, bytes]] = {}  # what tells the files of rows among them from others
         self._segments: Final[dict[str, int]] = {}  # the same of the journal
+        self._is_on_target = False  # the call that runs, or has failed, uses the new disk and no other
+
+    def is_fault_of_target(self, error: Exception) -> bool:
+        """True if a step has failed because of the new disk, and not because of its source or the process."""
+        if loss := self._mirror.loss:
+            return loss not in PLANNED and not loss.is_a("metadata_disks.lost-by-purge")
+        return self._is_on_target and not self._source.loss and is_fault_of_disk(error)
 
     def prepare(self) -> None:
         place = self._mirror.place
@@ -104,8 +112,9 @@ class Filling:
         self._on_target(partial(self._store.flush_one, mirror))
         seconds = limits.mirror_open_seconds + sum(self._tables.values()) / limits.mirror_proved_bytes_per_second
         try:
-            self._mirrors.on(mirror, mirror.store.prove, seconds)
+            self._on_target(mirror.store.prove, seconds)
         except StoreDamaged:
+            self._is_on_target = len(self._mirrors.current) > 1  # the only source is not proved, and may be the cause
             if len(self._mirrors.current) > 1:
                 self._store.prove()  # the damage may have been copied: then the next attempt has another source
             raise
@@ -124,7 +133,7 @@ class Filling:
         """Writes of the journal wait meanwhile, so the new disk has no more time than any mirror."""
         with self._mirrors.journal_lock:
             self._refuse_without_journal()
-            self._mirrors.on(self._mirror, self._finish_journal, limits.mirror_hang_seconds)
+            self._on_target(self._finish_journal, limits.mirror_hang_seconds)
             self._mirrors.admit(self._mirror)
 
     def _copy_checkpoint(self, checkpoint: Checkpoint) -> None:
@@ -177,16 +186,27 @@ class Filling:
         for each in source.segments:
             start = self._segments.get(each.path.name, 0)
             if start < each.length:
-                _write(folder / each.path.name, _read(each.path, start, each.length), start, is_last=True)
+                data = self._from_source(partial(_read, each.path, start, each.length))
+                _write(folder / each.path.name, data, start, is_last=True)
         incarnation = source.directory / INCARNATION_NAME
-        if exists(incarnation):
-            write_aside(folder / INCARNATION_NAME, incarnation.read_bytes())
+        if self._from_source(partial(exists, incarnation)):
+            write_aside(folder / INCARNATION_NAME, self._from_source(incarnation.read_bytes))
         self._mirror.use_disk(FileDisk(folder, source.cluster_id))
-        self._mirror.disk.continue_copy(source)
+        self._mirror.disk.continue_copy(source, self._from_source(source.stored_term))
         sync_folder(folder)
 
-    def _on_target(self, job: Callable[[], T]) -> T:
-        return self._mirrors.on(self._mirror, job, limits.mirror_open_seconds)
+    def _on_target(self, job: Callable[[], T], seconds: float | None = None) -> T:
+        self._is_on_target = True
+        result = self._mirrors.on(self._mirror, job, seconds or limits.mirror_open_seconds)
+        self._is_on_target = False
+        return result
+
+    def _from_source(self, read: Callable[[], T]) -> T:
+        """Read the source within a job of the new disk, which is not at fault if that fails or hangs."""
+        self._is_on_target = False
+        result = read()
+        self._is_on_target = True
+        return result
 
     def _on_source(self, job: Callable[[], T]) -> T:
         try:

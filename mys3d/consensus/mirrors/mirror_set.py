@@ -31,9 +31,13 @@ from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.runtime.ticks import next_tick
 
-__all__ = ["MirrorDamaged", "MirrorSet", "Place", "Record", "empty_place"]
+__all__ = ["MirrorDamaged", "MirrorSet", "Place", "Record", "TargetFailed", "empty_place"]
 
 log = structlog.get_logger("mys3d.consensus")
+
+
+class TargetFailed(Unavailable):
+    """A mirror was not made because of its own disk."""
 
 
 class MirrorSet:
@@ -80,21 +84,24 @@ class MirrorSet:
         self.store.level()
 
     async def add(self, place: Place) -> None:
-        """Empty a place, fill it and record it. Raises Unavailable, and then the list is as it was."""
+        """Empty a place, fill it and record it. Raises TargetFailed, Unavailable: the list is as it was."""
         async with self._adding:
             if place in self.places:
                 return
             if not self._journal.is_loaded:
                 raise Unavailable(Message("metadata_disks.no-journal"))
             if not await self._is_released(place):
-                raise Unavailable(Message("metadata_disks.still-open", path=place.registry))
+                raise TargetFailed(Message("metadata_disks.still-open", path=place.registry))
             mirror = Mirror(place, is_level=False)
             self._mirrors.begin_joining(mirror)
             self._changed.set()
+            filling = None
             try:
-                await self._fill(mirror)
+                spare_threads()
+                filling = Filling(self._mirrors, self.store, self._journal, mirror)
+                await _fill(filling)
             except (OSError, Unavailable, JournalDamaged) as error:
-                raise Unavailable(
+                raise (TargetFailed if filling is not None and filling.is_fault_of_target(error) else Unavailable)(
                     Message("metadata_disks.not-made", path=place.registry, cause=mirror.loss or message_of(error))
                 ) from error
             finally:
@@ -158,17 +165,6 @@ class MirrorSet:
     def _record_losses(self) -> None:
         with self._mirrors.journal_lock:
             self._mirrors.record_losses()
-
-    async def _fill(self, mirror: Mirror) -> None:
-        spare_threads()
-        filling = Filling(self._mirrors, self.store, self._journal, mirror)
-        await _abandonable(filling.prepare)
-        await _abandonable(filling.copy_rows)
-        filling.follow()
-        await _abandonable(filling.copy_rows)
-        await _abandonable(filling.open_rows)
-        await _abandonable(filling.copy_journal)
-        await in_thread(filling.finish)
 
     async def _end_filling(self, mirror: Mirror) -> None:
         if mirror is not self._mirrors.joining:
@@ -234,6 +230,16 @@ class MirrorSet:
         for mirror, results in self._closing.items():
             if results.is_open(mirror):
                 results.wait(lambda: True, lambda: True, limits.mirror_close_seconds)
+
+
+async def _fill(filling: Filling) -> None:
+    await _abandonable(filling.prepare)
+    await _abandonable(filling.copy_rows)
+    filling.follow()
+    await _abandonable(filling.copy_rows)
+    await _abandonable(filling.open_rows)
+    await _abandonable(filling.copy_journal)
+    await in_thread(filling.finish)
 
 
 async def _abandonable(step: Callable[[], None]) -> None:

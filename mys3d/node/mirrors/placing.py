@@ -10,7 +10,7 @@ only on a new node, or after a plan that has said so.
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 import structlog
@@ -19,9 +19,10 @@ import trio
 from mys3d import limits
 from mys3d.audit.log import AuditLog
 from mys3d.blobs.identity import is_there
+from mys3d.blobs.volume import SCARCE
 from mys3d.config.cluster_settings import DiskTiering
 from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
-from mys3d.consensus.mirrors.mirror_set import MirrorSet
+from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place, TargetFailed
 from mys3d.disks import devices
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.window import is_closed
@@ -53,6 +54,15 @@ class Site(msgspec.Struct, frozen=True):
     disks: tuple[str, ...]
     is_slow: bool = False
     free_bytes: int = 0
+
+
+class _Setback(NamedTuple):
+    """The last filling failed, and not because of the new disk. The same sources are read again only after a pause."""
+
+    sources: tuple[Place, ...]
+    cause: Message
+    pause_seconds: float
+    due: float
 
 
 def chosen(
@@ -105,6 +115,7 @@ class Placing:
         self._filled_too_late: set[Path] = set()  # their disks went out of service during the filling
         self._went_out: set[Path] = set()  # listed disks that were out of service, and may have been exchanged
         self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
+        self._setback: _Setback | None = None
         directories = ports.blobs.usage().directories
         self._disks = {path: self._disks_of(path, directories) for path in keeper.current}  # as last seen
         self._classes = {path: self._class_of(path) for path in keeper.current}
@@ -422,7 +433,11 @@ class Placing:
             await trio.to_thread.run_sync(self._keeper.renew)
 
     async def _fill(self, path: Path) -> None:
-        self._filling, sources = path, self._mirrors.places
+        sources = self._mirrors.places
+        setback = self._setback if self._setback is not None and self._setback.sources == sources else None
+        if setback is not None and trio.current_time() < setback.due:
+            raise Unavailable(setback.cause)
+        self._filling, self._setback = path, None
         has_blobs = path != self._home or bool(self._blob_directories(path))  # they may be removed meanwhile
         self._wiped.discard(path)
         try:
@@ -431,12 +446,16 @@ class Placing:
                 why = Message("metadata_disks.not-made", path=path, cause=message_of(error))
                 if isinstance(error, FileNotFoundError):  # one that is only slow still has the list
                     await trio.to_thread.run_sync(self._keeper.unlist, path, why)
-                raise Unavailable(why) from error
+                raise (Unavailable if error.errno in SCARCE else TargetFailed)(why) from error
             await self._mirrors.add(self._keeper.place_of(path))
             await self._unlist_exchanged()  # before this mirror counts
+        except TargetFailed as error:
+            await trio.to_thread.run_sync(self._keeper.note_loss, path, message_of(error))
+            raise
         except Unavailable as error:
-            if self._mirrors.places == sources:  # else it failed because its source did
-                await trio.to_thread.run_sync(self._keeper.note_loss, path, message_of(error))
+            before = 0.0 if setback is None else setback.pause_seconds
+            pause = next_delay(before, limits.mirror_placing_seconds, limits.mirror_again_seconds_max)
+            self._setback = _Setback(sources, message_of(error), pause, trio.current_time() + pause)
             raise
         finally:
             self._filling = None

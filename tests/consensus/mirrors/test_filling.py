@@ -13,7 +13,7 @@ from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrors import filling as mirror_filling
 from mys3d.consensus.mirrors.filling import Filling
-from mys3d.consensus.mirrors.mirror_set import Place
+from mys3d.consensus.mirrors.mirror_set import Place, TargetFailed
 from mys3d.errors import Unavailable
 from mys3d.messages import verbatim
 from tests.consensus.mirrored import failing, rows_at, rows_of
@@ -83,7 +83,7 @@ async def test_a_failure_of_any_write_to_the_new_disk_leaves_the_set_as_it_was(o
         left[0] = count
         try:
             await one.set.add(one.b)
-        except Unavailable:
+        except TargetFailed:
             assert one.listed == one.set.places == (one.a,) and is_empty(one.b)
             assert GenerationFiles(one.a.registry).others("g-00000001") == []
         else:
@@ -107,7 +107,7 @@ async def test_a_cancelled_filling_lists_nothing_and_may_be_repeated(one, monkey
 async def test_nothing_is_written_where_the_disk_of_a_new_mirror_was(one, monkeypatch):
     folder = one.b.journal.parent
     before(monkeypatch, "prepare", folder.rmdir)
-    with pytest.raises(Unavailable, match="No such file"):
+    with pytest.raises(TargetFailed, match="No such file"):
         await one.set.add(one.b)
     assert not folder.exists() and one.listed == (one.a,)
 
@@ -131,14 +131,14 @@ async def test_a_registry_of_its_own_is_filled_again_after_it_was_emptied(one, t
 async def test_a_disk_without_room_is_refused_before_anything_is_copied(one, monkeypatch):
     monkeypatch.setattr(generations, "free_bytes", lambda _: limits.snapshot_reserve_bytes)
     monkeypatch.setattr(mirror_filling, "write_all", failing())
-    with pytest.raises(Unavailable, match="must be free"):
+    with pytest.raises(TargetFailed, match="must be free"):
         await one.set.add(one.b)
 
 
 async def test_a_filling_that_does_not_keep_up_is_given_up_and_no_write_waits(one, monkeypatch):
     monkeypatch.setattr(limits, "mirror_backlog_bytes_max", 1)
     before(monkeypatch, "open_rows", lambda: (one.append(), one.append()))
-    with pytest.raises(Unavailable, match="does not keep up"):
+    with pytest.raises(TargetFailed, match="does not keep up"):
         await one.set.add(one.b)
     one.assert_whole(one.a)
 
@@ -146,8 +146,9 @@ async def test_a_filling_that_does_not_keep_up_is_given_up_and_no_write_waits(on
 async def test_a_purge_gives_a_filling_up_and_waits_until_its_files_are_removed(one, monkeypatch):
     waits = []
     before(monkeypatch, "finish", lambda: (one.store.purge(), waits.extend(one.store.unpurged())))
-    with pytest.raises(Unavailable, match="purged"):
+    with pytest.raises(Unavailable, match="purged") as raised:
         await one.set.add(one.b)
+    assert raised.type is not TargetFailed
     assert waits == [str(one.b.registry)] and is_empty(one.b) and one.store.unpurged() == ()
 
 
@@ -170,6 +171,24 @@ async def test_a_source_that_vanishes_fails_only_the_filling(two, monkeypatch):
         await two.set.add(two.c)
     two.append()
     two.assert_whole(two.b)
+
+
+@pytest.mark.parametrize("name", ["copy_rows", "finish"])
+async def test_the_new_disk_is_not_blamed_when_the_only_source_vanishes(one, monkeypatch, name):
+    folder = one.a.journal.parent
+    away = folder.with_name("away")
+    before(monkeypatch, name, lambda: folder.rename(away))
+    with pytest.raises(Unavailable) as raised:
+        await one.set.add(one.b)
+    away.rename(folder)
+    assert raised.type is not TargetFailed
+
+
+async def test_the_new_disk_is_not_blamed_for_a_lack_of_file_descriptors(one, monkeypatch):
+    monkeypatch.setattr(mirror_filling, "write_all", failing(errno.EMFILE))
+    with pytest.raises(Unavailable) as raised:
+        await one.set.add(one.b)
+    assert raised.type is not TargetFailed
 
 
 async def test_a_list_that_may_name_the_new_mirror_is_corrected_before_the_next_write(one, monkeypatch):

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 import trio
 
+from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.consensus.mirrors.filling import Filling
 from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
@@ -113,6 +114,25 @@ async def test_a_disk_that_was_unmounted_after_it_was_chosen_is_not_filled(make_
             await node.placing._fill(spare)
         assert list(box.disks[number - 1].iterdir()) == []
         assert spare not in node.placing._keeper.disks, "the failure of a mirror would be the second at once"
+
+
+async def test_a_filling_that_fails_at_its_source_blames_no_disk_and_is_repeated_after_a_pause(
+    make_box, monkeypatch
+) -> None:
+    box, attempts = make_box(3), []
+
+    def unreadable(filling: Filling) -> None:
+        attempts.append(filling)
+        raise OSError(errno.EIO, "the source has failed")
+
+    async with box.running(cluster={"survive": 1}) as node, node.placing._looking:
+        (spare,) = set(box.places) - current(node)
+        monkeypatch.setattr(Filling, "copy_rows", unreadable)
+        monkeypatch.setattr(limits, "mirror_placing_seconds", 600.0)
+        for _ in range(2):
+            with pytest.raises(Unavailable, match="the source has failed"):
+                await node.placing._fill(spare)
+        assert (len(attempts), list(node.metadata.keeper.troubles)) == (1, [])
 
 
 async def test_a_disk_that_is_exchanged_between_two_looks_does_not_count_as_a_failure_later(
