@@ -106,6 +106,7 @@ class BlobDirectories:
         self.touches: Final = Touches()
         self.shard_touches: Final = Touches()  # by key and directory id
         self.newest_touch = GcEpoch(0)
+        self.requests_count = 0
         self.changing: Final = trio.Lock()
         self.suspicions_count = 0  # of those that may mean a lost copy
         self.damaged_count = 0
@@ -140,7 +141,7 @@ class BlobDirectories:
                 self.each.append(self._directory(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
             except (Absent, IndexLost, NoRoom) as error:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
-                event = Event.OPEN_POSTPONED if folder.path in self._expected else Event.OPEN_FAILED
+                event = Event.OPEN_POSTPONED if _is_lack_of_files(error.__cause__) else Event.OPEN_FAILED
                 self.absent.report(folder.path, event, message_of(error))
         await trio.to_thread.run_sync(_warn_of_system_disk, self.each, self.roster)
         _warn_of_additions(self.each, used)
@@ -312,6 +313,10 @@ class BlobDirectories:
             tier = frozenset(directory for directory in serving if directory.disk in ssds)
             self._lineup = replace(self._lineup, candidates=tuple(small), ssds=tier, large_candidates=tuple(large))
 
+    def note_request(self, touch: GcEpoch) -> None:
+        self.requests_count += 1
+        self.newest_touch = max(self.newest_touch, touch)
+
     def suspect(self, partition: Partition | None, lost_count: int) -> None:
         self.suspicions_count += bool(lost_count)
         for listener in self.on_suspicions:
@@ -454,7 +459,7 @@ def _usage_of(directory: BlobDirectory) -> DirectoryUsage:
     )
 
 
-def _is_lack_of_files(error: Exception) -> bool:
+def _is_lack_of_files(error: BaseException | None) -> bool:
     """True if too many files are open, which is temporary."""
     return isinstance(error, IndexStuck) or (isinstance(error, OSError) and error.errno in SCARCE)
 

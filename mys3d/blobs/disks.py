@@ -38,10 +38,13 @@ class StoreDisks:
     """The disks of a `BlobStore`."""
 
     def __init__(self, directories: BlobDirectories, writer: Writer) -> None:
-        self.requests_count = 0
         self._directories: Final = directories
         self._writer: Final = writer
         self._balance: Final = Balance(directories, writer)
+
+    @property
+    def requests_count(self) -> int:
+        return self._directories.requests_count
 
     @property
     def copies_count(self) -> int:

@@ -95,6 +95,7 @@ class Index:
 
     def __init__(self, path: Path, directory_id: bytes) -> None:
         """Open or create the index at `path`. Raises IndexLost if it is unreadable or belongs to other volumes."""
+        self.on_lost: Callable[[IndexLost], None] = _ignore  # called by any thread, before the error is raised
         self._path = path
         self._directory_id = directory_id
         self._lock = threading.Lock()
@@ -150,7 +151,7 @@ class Index:
     def records_of(self, keys: Sequence[Key]) -> dict[Key, Place | None]:
         """As `record_of`, with one call of RocksDB for all. rocksdict releases the GIL in no other kind of read."""
         asked = keys if self._filter is None else [key for key in keys if not self._is_denied(key)]
-        with translated(self._path):
+        with translated(self._path, self.on_lost):
             rows: list[bytes | None] = self._get([_row_key(each) for each in asked]) if asked else []  # type: ignore[assignment] # one for each key
         places = [None if row is None else Place._make(PLACE.unpack(row)) for row in rows]
         found = dict(zip(asked, places, strict=True))
@@ -212,7 +213,8 @@ class Index:
         else:
             is_used = any(place is not None and place.volume in volumes for place in map(self._row, keys))
         if is_used:
-            raise _fault(self._path, Exception(f"rows name one of the volumes {volumes}, which count as empty"))
+            error = Exception(f"rows name one of the volumes {volumes}, which count as empty")
+            raise _fault(self._path, error, self.on_lost)
 
     def drop_volumes(self, volumes: Sequence[int]) -> None:
         """Delete the rows of volumes that no blob is in."""
@@ -220,7 +222,7 @@ class Index:
             batch = WriteBatch(raw_mode=True)
             for volume in volumes:
                 batch.delete(_VOLUME + volume.to_bytes(4, "big"))
-            with translated(self._path):
+            with translated(self._path, self.on_lost):
                 self._rows.write(batch, self._unlogged)
             for volume in volumes:
                 self._uses.pop(volume, None)
@@ -256,16 +258,17 @@ class Index:
 
     def flush(self) -> None:
         """Write the rows in memory to disk, so that a crash loses none of them."""
-        with translated(self._path):
+        with translated(self._path, self.on_lost):
             self._rows.flush()
 
     def close(self) -> None:
         """Flush and close. Rows that cannot be flushed are read again from the volumes."""
+        self.on_lost = _ignore
         try:
             with contextlib.suppress(IndexLost, NoRoom):
                 self.flush()
         finally:
-            with contextlib.suppress(IndexLost, NoRoom), translated(self._path):
+            with contextlib.suppress(IndexLost, NoRoom), translated(self._path, self.on_lost):
                 self._rows.close()
 
     def _is_denied(self, key: Key) -> bool:
@@ -279,7 +282,7 @@ class Index:
         except Exception as error:  # see _is_of_rocksdb
             if not _is_of_rocksdb(error):
                 raise
-            raise _fault(self._path, error) from error
+            raise _fault(self._path, error, self.on_lost) from error
         return None if row is None else Place._make(PLACE.unpack(row))
 
     def _change(self) -> "_Change":
@@ -293,7 +296,7 @@ class Index:
         batch.put(STATE, state)
         if change.shards is not self.shards:
             batch.put(_SHARDS, _TOTALS.pack(*change.shards))
-        with self._filtering(change), translated(self._path):
+        with self._filtering(change), translated(self._path, self.on_lost):
             self._rows.write(batch, self._unlogged)
         self.position, self.blobs_count, self.shards = position, change.blobs_count, change.shards
         self.held_bytes += sum(use.held_bytes - self.use_of(number).held_bytes for number, use in change.uses.items())
@@ -316,7 +319,7 @@ class Index:
             self._filter = None
 
     def _load_state(self) -> None:
-        with translated(self._path):
+        with translated(self._path, self.on_lost):
             state, totals = self._get(STATE), self._get(_SHARDS)
         if state is None:
             return
@@ -350,7 +353,7 @@ class Index:
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Yield the rows of [start, stop). RocksDB ends early at a block that it cannot read: only `status` tells."""
-        with translated(self._path):
+        with translated(self._path, self.on_lost):
             cursor = self._rows.iter(self._uncached)
             cursor.seek(start)
             yield from rows_while(cursor, cursor.next, stop.__gt__)
@@ -443,15 +446,19 @@ def shared_cache() -> Cache:
     return Cache(index_cache_bytes())
 
 
+def _ignore(_: IndexLost) -> None:
+    """While an index is opened or closed, the caller handles its errors."""
+
+
 @contextlib.contextmanager
-def translated(path: Path, *, is_noted: bool = True) -> Iterator[None]:
+def translated(path: Path, on_lost: Callable[[IndexLost], None] = _ignore, *, is_noted: bool = True) -> Iterator[None]:
     """Turn errors of RocksDB into IndexLost, which is also marked on disk, IndexStuck or NoRoom."""
     try:
         yield
     except Exception as error:  # see _is_of_rocksdb
         if not _is_of_rocksdb(error):
             raise
-        raise _fault(path, error, is_noted=is_noted) from error
+        raise _fault(path, error, on_lost, is_noted=is_noted) from error
 
 
 def _is_of_rocksdb(error: Exception) -> bool:
@@ -460,17 +467,20 @@ def _is_of_rocksdb(error: Exception) -> bool:
     return type(error) is Exception
 
 
-def _fault(path: Path, error: Exception, *, is_noted: bool = True) -> Unavailable:
+def _fault(path: Path, error: Exception, on_lost: Callable[[IndexLost], None], *, is_noted: bool = True) -> Unavailable:
     """Return the error for a failed call of RocksDB, and mark a broken index, so that the next open rebuilds it."""
     cause = cause_of(error)
     if cause in (Cause.DISK_FULL, Cause.QUOTA_EXCEEDED):
         return NoRoom(Message("blobs.index-full", path=path, error=str(error)))
     if cause is Cause.TOO_MANY_FILES:
-        return IndexStuck(Message("blobs.index-stuck", path=path, error=str(error)))
-    with contextlib.suppress(OSError):  # without the mark the next open finds the same fault
-        if is_noted and exists(path):  # otherwise its disk may be unmounted, and a missing index is rebuilt anyway
-            _marker(path).touch()
-    return IndexLost(Message("blobs.index-unreadable", path=path, error=str(error)))
+        lost: IndexLost = IndexStuck(Message("blobs.index-stuck", path=path, error=str(error)))
+    else:
+        lost = IndexLost(Message("blobs.index-unreadable", path=path, error=str(error)))
+        with contextlib.suppress(OSError):  # without the mark the next open finds the same fault
+            if is_noted and exists(path):  # otherwise its disk may be unmounted, and a missing index is rebuilt anyway
+                _marker(path).touch()
+    on_lost(lost)
+    return lost
 
 
 def _marker(path: Path) -> Path:

@@ -1,39 +1,68 @@
-"""Tells worker processes where they can read a record by themselves.
+"""Finds the directory from which a record is read, in this process or by a worker process.
 
 Invariant: a location is only a hint. The reader verifies what it finds there.
 """
 
-from collections.abc import Callable, Collection
-from typing import Final
+from collections.abc import Awaitable, Callable, Collection, Iterable
+from typing import Final, TypeVar
 
 from mys3d.blobs.directories import BlobDirectories
-from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.outside import Location
-from mys3d.blobs.record import shard_key
+from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory
+from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import Digest
+
+T = TypeVar("T")
+
+
+def likely(directories: BlobDirectories, digest: Digest) -> list[BlobDirectory]:
+    """Return the directories in which to look for a blob: as a put chooses them, then stalled and offline ones."""
+    if len(directories.each) == 1:
+        return directories.each
+    order = sorted(directories.lineup().order(digest), key=BlobDirectory.is_stalled)
+    return order + [directory for directory in directories.each if directory not in order]
+
+
+async def read_first(
+    directories: BlobDirectories,
+    key: Key,
+    attempts: Iterable[tuple[BlobDirectory, float]],
+    read: Callable[[BlobDirectory, Key, float], Awaitable[T | None]],
+) -> T | None:
+    """Try each directory for its seconds. Raises Unavailable if the record is still held, or else Damaged."""
+    damaged: Damaged | None = None
+    refusal: Unavailable | None = None
+    for directory, seconds in attempts:
+        try:
+            if (found := await read(directory, key, seconds)) is not None:
+                return found
+        except Damaged as error:
+            damaged = error
+        except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be read now
+            refusal = error
+    if refusal is not None and any(directory.lookups.find(key) is not None for directory in directories.each):
+        raise refusal
+    if damaged is not None:
+        raise damaged
+    return None
 
 
 class Locations:
-    def __init__(
-        self, directories: BlobDirectories, disks: StoreDisks, likely: Callable[[Digest], list[BlobDirectory]]
-    ) -> None:
-        """`likely`: the directories in which a read looks for a copy, in its order."""
+    def __init__(self, directories: BlobDirectories) -> None:
         self._directories: Final = directories
-        self._disks: Final = disks
-        self._likely: Final = likely
 
     def locate(self, digest: Digest) -> Location | None:
         """Return where another process can read a held blob."""
-        self._disks.requests_count += 1
-        for directory in self._likely(digest):
+        self._directories.requests_count += 1
+        for directory in likely(self._directories, digest):
             if (place := directory.lookups.find(digest)) is not None:
                 return bytes(directory.folder), place
         return None
 
     def locate_shard(self, digest: Digest, number: int) -> Location | None:
         """Return where another process can read a held shard, under the key `record.shard_key(digest, number)`."""
-        self._disks.requests_count += 1
+        self._directories.requests_count += 1
         key = shard_key(digest, number)
         for directory in sorted(self._directories.each, key=BlobDirectory.is_stalled):
             if (place := directory.lookups.find(key)) is not None:

@@ -11,7 +11,6 @@ import trio
 from mys3d import limits
 from mys3d.blobs import compaction
 from mys3d.blobs.directories import BlobDirectories
-from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.late import take_back_late_disks
 from mys3d.blobs.serving import compactor
 from mys3d.blobs.serving.directory import BlobDirectory
@@ -22,11 +21,8 @@ from mys3d.runtime.ticks import next_tick
 
 
 class Maintenance:
-    def __init__(
-        self, directories: BlobDirectories, disks: StoreDisks, tiers: Tiers, is_quiet: Callable[[], bool]
-    ) -> None:
+    def __init__(self, directories: BlobDirectories, tiers: Tiers, is_quiet: Callable[[], bool]) -> None:
         self._directories: Final = directories
-        self._disks: Final = disks
         self._tiers: Final = tiers
         self._is_quiet: Final = is_quiet
         self._compacting: Final = trio.Lock()
@@ -64,11 +60,11 @@ class Maintenance:
 
     async def _compact_each(self, directories: Sequence[BlobDirectory], hours: compaction.Hours | None) -> None:
         """Give each directory a limited turn, so that one with much to do does not keep a full one waiting."""
-        requests_count = self._disks.requests_count
+        requests_count = self._directories.requests_count
 
         def may_hurry() -> bool:
             nonlocal requests_count
-            before, requests_count = requests_count, self._disks.requests_count
+            before, requests_count = requests_count, self._directories.requests_count
             return hours is not None and hours.is_in_window() and before == requests_count
 
         async with self._compacting:

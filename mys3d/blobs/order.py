@@ -5,7 +5,7 @@ more than one step. No bytes come from here unverified, and a disk that stalls i
 Source: docs/decisions/0117-hard-disks-are-read-in-order.md.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -15,8 +15,8 @@ import trio
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.directories import BlobDirectories
-from mys3d.blobs.disks import StoreDisks
-from mys3d.blobs.index import QUARANTINED, IndexLost, Place
+from mys3d.blobs.index import QUARANTINED, Place
+from mys3d.blobs.locations import likely
 from mys3d.blobs.reader import Reader, Span
 from mys3d.blobs.record import Key
 from mys3d.blobs.rendezvous import disks_count
@@ -36,13 +36,8 @@ _Spans = dict[BlobDirectory, list[Span]]
 class StoreOrder:
     """The hard disks of a `BlobStore`."""
 
-    def __init__(
-        self, directories: BlobDirectories, disks: StoreDisks, likely: Callable[[Digest], list[BlobDirectory]]
-    ) -> None:
-        """`likely`: the directories in which a read looks for a copy, in its order."""
+    def __init__(self, directories: BlobDirectories) -> None:
         self._directories: Final = directories
-        self._disks: Final = disks
-        self._likely: Final = likely
 
     @property
     def hard_disks_count(self) -> int:
@@ -61,14 +56,10 @@ class StoreOrder:
         start = max(stretch.start, record.RECORDS_START)
         span = stretch.volume, start, min(stretch.stop, start + limits.stretch_bytes + 2 * limits.blob_bytes_max)
         await self._read_spans({directory: [span]})
-        try:
-            return await directory.reads.read_in_thread(partial(_copies_in, directory, span))
-        except IndexLost as error:
-            directory.monitor.report_index(error)
-            raise
+        return await directory.reads.read_in_thread(partial(_copies_in, directory, span))
 
     async def read_copies(self, blobs: Sequence[BlobRef]) -> dict[BlobRef, Bytes]:
-        self._disks.requests_count += 1
+        self._directories.requests_count += 1
         found: dict[BlobRef, Bytes] = {}
         with suppress(Unavailable):  # the caller reads the others in the usual way
             first = await self._first_records([blob.digest for blob in blobs])
@@ -87,9 +78,8 @@ class StoreOrder:
         coded: list[BlobRange] = []
         await load_everywhere(self._directories.each, [each.blob.digest for each in ranges])
         for each in ranges:
-            places = (
-                (directory, directory.lookups.find(each.blob.digest)) for directory in self._likely(each.blob.digest)
-            )
+            order = likely(self._directories, each.blob.digest)
+            places = ((directory, directory.lookups.find(each.blob.digest)) for directory in order)
             if copy := next(((directory, place) for directory, place in places if place is not None), None):
                 spans.append((copy[0], _span_of(copy[1], each.start, each.stop)))
             elif each.blob.length >= limits.coded_bytes_min:

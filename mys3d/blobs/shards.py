@@ -15,9 +15,9 @@ import trio
 from mys3d import limits
 from mys3d.blobs import index_ranges, record
 from mys3d.blobs.directories import BlobDirectories
-from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
 from mys3d.blobs.joining import Joiner
+from mys3d.blobs.locations import read_first
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.serving.reads import Reads
@@ -39,9 +39,8 @@ _Record = tuple[BlobDirectory, Key]
 class StoreShards:
     """The shards of a `BlobStore`."""
 
-    def __init__(self, directories: BlobDirectories, disks: StoreDisks) -> None:
+    def __init__(self, directories: BlobDirectories) -> None:
         self._directories: Final = directories
-        self._disks: Final = disks
         self._touches: Final = directories.shard_touches
         self._joiner: Final = Joiner()
         self._busy: Final[dict[_Record, int]] = {}  # how many calls count on each
@@ -50,7 +49,7 @@ class StoreShards:
         """A directory that refuses does not keep the others from getting their shards."""
         for _, shard in shards:
             _check(shard)
-        self._note_request(touch)
+        self._directories.note_request(touch)
         await self._load([ShardAt(shard.digest, shard.number, name) for name, shard in shards])
         serving = self._serving()
         refusals = [Message("blobs.not-serving", id=name) for name, _ in shards if name not in serving]
@@ -79,7 +78,7 @@ class StoreShards:
         return NewBlob(shard.digest, (shard.data,), len(shard.data), newest, record.SHARD + shard.number, shard.pieces)
 
     async def have(self, shards: Sequence[ShardAt], touch: GcEpoch) -> tuple[bool, ...]:
-        self._note_request(touch)
+        self._directories.note_request(touch)
         await self._load(shards)
         serving = self._serving()
         asked = [_record_at(at, serving) for at in shards]
@@ -121,7 +120,7 @@ class StoreShards:
 
     async def join(self, digest: Digest, room: memoryview) -> bool:
         """The disks are read in parallel, and nothing is read or hashed on the loop."""
-        self._disks.requests_count += 1
+        self._directories.requests_count += 1
         keys = data_shard_keys(digest)
         await load_everywhere(self._directories.each, keys)
         directories = [directory for directory in self._directories.each if not directory.is_stalled()]
@@ -131,28 +130,12 @@ class StoreShards:
     async def _read(
         self, digest: Digest, number: int, read: Callable[[BlobDirectory, Key, float], Awaitable[T | None]]
     ) -> T | None:
-        self._disks.requests_count += 1
+        self._directories.requests_count += 1
         if not 0 <= number < limits.shard_numbers_count:
             return None
         key = shard_key(digest, number)
-        damaged: Damaged | None = None
-        refusal: Unavailable | None = None
         await load_everywhere(self._directories.each, [key])
-        for directory, seconds in self._attempts(key):
-            try:
-                if (found := await read(directory, key, seconds)) is not None:
-                    return found
-            except Damaged as error:
-                damaged = error
-            except IndexLost as error:
-                directory.monitor.report_index(error)
-            except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
-                refusal = error
-        if refusal is not None and any(directory.lookups.find(key) is not None for directory in self._directories.each):
-            raise refusal
-        if damaged is not None:
-            raise damaged
-        return None
+        return await read_first(self._directories, key, self._attempts(key), read)
 
     def _attempts(self, key: Key) -> list[tuple[BlobDirectory, float]]:
         """Where to read, and for how long. Of several holders, each gets a short turn first."""
@@ -184,11 +167,8 @@ class StoreShards:
                     found = await directory.reads.fingerprint(key, directory.threads.patience_seconds())
                     if found is not None:
                         records.append(Fingerprinted(directory.shard_at(key), found[1]))
-            except IndexLost as error:
-                directory.monitor.report_index(error)
-                raise
-            except Unavailable:
-                if directory.offline is None:
+            except Unavailable as error:
+                if directory.offline is None or isinstance(error, IndexLost):
                     raise
         return tuple(records)
 
@@ -197,11 +177,7 @@ class StoreShards:
         if (found := _record_at(wrong.at, {directory.name: directory for directory in self._directories.each})) is None:
             return
         directory, key = found
-        try:
-            await directory.quarantine_wrong(key, wrong.fingerprint, directory.threads.patience_seconds())
-        except IndexLost as error:
-            directory.monitor.report_index(error)
-            raise
+        await directory.quarantine_wrong(key, wrong.fingerprint, directory.threads.patience_seconds())
 
     def holds(self, at: ShardAt) -> bool:
         found = _record_at(at, self._serving())
@@ -218,8 +194,7 @@ class StoreShards:
         for directory in self._directories.each:
             try:
                 rows = rows_of(directory.index) if directory.offline is None else []
-            except IndexLost as error:
-                directory.monitor.report_index(error)
+            except IndexLost:
                 continue
             found += [
                 StoredShard(directory.shard_at(key), row.length, not row.flags & QUARANTINED) for key, row in rows
@@ -250,10 +225,6 @@ class StoreShards:
 
     def _serving(self) -> dict[DirectoryId, BlobDirectory]:
         return {directory.name: directory for directory in self._directories.each if directory.offline is None}
-
-    def _note_request(self, touch: GcEpoch) -> None:
-        self._disks.requests_count += 1
-        self._directories.newest_touch = max(self._directories.newest_touch, touch)
 
     @contextmanager
     def _reserving(self, records: Sequence[_Record]) -> Iterator[None]:
@@ -338,9 +309,6 @@ async def _state_of(directory: BlobDirectory, key: Key, place: Place, *, examine
         is_held = not examines or await directory.reads.examine(key, directory.threads.patience_seconds())
     except Damaged:
         return CopyState.DAMAGED
-    except IndexLost as error:
-        directory.monitor.report_index(error)
-        return CopyState.UNREADABLE
     except Unavailable:
         return CopyState.UNREADABLE
     if directory.offline is not None:

@@ -23,7 +23,7 @@ from mys3d.blobs.direct import Appender
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.footprint import Footprint
 from mys3d.blobs.identity import FORMAT, Identity, allow_shards, claim
-from mys3d.blobs.index import IndexLost, Place, Position
+from mys3d.blobs.index import Place, Position
 from mys3d.blobs.monitor import Monitor
 from mys3d.blobs.record import Key, RecordHeader, VolumeHeader
 from mys3d.blobs.shelf import Shelf
@@ -107,6 +107,7 @@ class VolumeStorage:
             for number in numbers:
                 self.footprint.add(number, self._taken_at_open(self.shelf[number]))
             self._volume_bytes_max = volume_bytes(space(folder).size_bytes)
+            self.index.on_lost = self.monitor.report_index
             undo.pop_all()
 
     def _allow_shards(self) -> None:
@@ -231,9 +232,6 @@ class VolumeStorage:
                     with contextlib.suppress(OSError):  # the next open scans the tail that remains
                         self._active.drop_tail()
                 raise failure from error
-            except IndexLost as error:
-                self.monitor.report_index(error)
-                raise
 
     def _check_room(self, blobs: Sequence[NewBlob], *, are_new: bool) -> None:
         if self.offline is not None:

@@ -21,7 +21,7 @@ from mys3d.blobs.directories import BlobDirectories, Hardware, Owner
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.drives import disk_of_directory
 from mys3d.blobs.index import IndexLost
-from mys3d.blobs.locations import Locations
+from mys3d.blobs.locations import Locations, likely, read_first
 from mys3d.blobs.maintenance import Maintenance
 from mys3d.blobs.order import StoreOrder
 from mys3d.blobs.record import Key
@@ -102,13 +102,13 @@ class BlobStore:
         self._touches = self._directories.touches
         self._writer = Writer(self._directories)
         self.disks = StoreDisks(self._directories, self._writer)
-        self.shards = StoreShards(self._directories, self.disks)
-        self.order = StoreOrder(self._directories, self.disks, self._likely)
+        self.shards = StoreShards(self._directories)
+        self.order = StoreOrder(self._directories)
         self.tiers = Tiers(self._directories)
         self.is_quiet: Callable[[], bool] = lambda: False  # True: the disks are looked after less often
         # The node replaces `is_quiet` later.
-        self._maintenance = Maintenance(self._directories, self.disks, self.tiers, lambda: self.is_quiet())
-        self.locations = Locations(self._directories, self.disks, self._likely)
+        self._maintenance = Maintenance(self._directories, self.tiers, lambda: self.is_quiet())
+        self.locations = Locations(self._directories)
 
     @property
     def directories(self) -> list[BlobDirectory]:
@@ -147,7 +147,7 @@ class BlobStore:
     async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
         length = sum(map(len, data))
         assert 0 < length <= limits.blob_bytes_max, f"a blob has 1 byte to 4 MiB, found {length}"
-        self._note_request(touch)
+        self._directories.note_request(touch)
         await trio.lowlevel.checkpoint()  # this lets writes share a batch: without it a PUT takes 12 % longer
         await self.load_rows([digest])
         with self._writer.requesting([digest]):
@@ -155,7 +155,7 @@ class BlobStore:
             await self._write([Job(NewBlob(digest, tuple(data), length, touch), done, disks_min)])
 
     async def put_many(self, blobs: Sequence[tuple[Digest, bytes]], touch: GcEpoch) -> None:
-        self._note_request(touch)
+        self._directories.note_request(touch)
         digests = [digest for digest, _ in blobs]
         await self.load_rows(digests)
         with self._writer.requesting(digests):
@@ -172,7 +172,7 @@ class BlobStore:
             await self._writer.write(jobs)
 
     async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
-        self._note_request(touch)
+        self._directories.note_request(touch)
         await trio.lowlevel.checkpoint()
         await self.load_rows([digest])
         writer = self._writer
@@ -193,10 +193,6 @@ class BlobStore:
             return False
         return True
 
-    def _note_request(self, touch: GcEpoch) -> None:
-        self.disks.requests_count += 1
-        self._directories.newest_touch = max(self._directories.newest_touch, touch)
-
     async def _verified(self, digest: Digest, touch: GcEpoch, disks_min: int) -> list[BlobDirectory]:
         """Return the copies that a write can count on, and remember that it needs them."""
         places = self._writer.places(digest)
@@ -209,35 +205,20 @@ class BlobStore:
         return found
 
     async def read(self, digest: Digest, start: int, stop: int) -> Bytes | None:
-        self.disks.requests_count += 1
-        damaged: Damaged | None = None
-        refusal: Unavailable | None = None
+        self._directories.requests_count += 1
+
+        async def read(directory: BlobDirectory, key: Key, seconds: float) -> Bytes | None:
+            await directory.lookups.load([key], seconds)
+            return await directory.reads.read(key, start, stop, seconds)
+
         directories = self._directories.each
-        for directory, seconds in [(directories[0], math.inf)] if len(directories) == 1 else self._attempts(digest):
-            try:
-                await directory.lookups.load([digest], seconds)
-                data = await directory.reads.read(digest, start, stop, seconds)
-            except Damaged as error:
-                damaged = error
-                continue
-            except IndexLost as error:
-                directory.monitor.report_index(error)
-                continue
-            except Unavailable as error:  # it was closed meanwhile, is slow, or its files cannot be opened now
-                refusal = error
-                continue
-            if data is not None:
-                return data
-        if refusal is not None and self.holds(digest):
-            raise refusal
-        if damaged is not None:
-            raise damaged
-        return None
+        attempts = [(directories[0], math.inf)] if len(directories) == 1 else self._attempts(digest)
+        return await read_first(self._directories, digest, attempts, read)
 
     def _attempts(self, digest: Digest) -> Iterator[tuple[BlobDirectory, float]]:
         """Where to read, and for how long. The holders come once more: one was slow, or has got the blob since."""
         patience = self._writer.patience_seconds()
-        for directory in self._likely(digest):
+        for directory in likely(self._directories, digest):
             yield directory, patience
         serving = [directory for directory in self.directories if directory.offline is None]
         holders = [each for each in serving if each.lookups.may_wait([digest]) or each.lookups.find(digest) is not None]
@@ -260,7 +241,7 @@ class BlobStore:
     async def examine(self, digest: Digest) -> Copy:
         """Examines every copy. One good copy is enough: the others are made again from it."""
         good, bad = list[str](), [Copy(CopyState.MISSING)]
-        for directory in self._likely(digest):
+        for directory in likely(self._directories, digest):
             folder = str(directory.folder)
             try:
                 await directory.lookups.load([digest])
@@ -268,8 +249,8 @@ class BlobStore:
                     good.append(folder)
             except Damaged:
                 bad.append(Copy(CopyState.DAMAGED, folder))
-            except IndexLost as error:
-                directory.monitor.report_index(error)
+            except IndexLost:
+                continue
             except Unavailable:
                 bad.append(Copy(CopyState.UNREADABLE, folder))
         return Copy(CopyState.GOOD, good[0], further_directories=tuple(good[1:])) if good else bad[-1]
@@ -297,7 +278,7 @@ class BlobStore:
 
     async def look_up(self, digest: Digest) -> bool:
         """It asks the directories in the order of a read, so it waits for no other disks than that would."""
-        for directory in self._likely(digest):
+        for directory in likely(self._directories, digest):
             await load_everywhere([directory], [digest])
             if directory.lookups.find(digest) is not None:
                 return True
@@ -321,10 +302,3 @@ class BlobStore:
 
     def usage(self) -> DiskUsage:
         return self._directories.usage()
-
-    def _likely(self, digest: Digest) -> list[BlobDirectory]:
-        """The directories in which to look for a blob: as a put chooses them, then stalled and offline ones."""
-        if len(self.directories) == 1:
-            return self.directories
-        order = sorted(self._directories.lineup().order(digest), key=BlobDirectory.is_stalled)
-        return order + [directory for directory in self.directories if directory not in order]

@@ -13,7 +13,6 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs.directories import BlobDirectories
-from mys3d.blobs.index import IndexLost
 from mys3d.blobs.lineup import Lineup
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.errors import Unavailable
@@ -63,7 +62,5 @@ async def _fill_filter(directory: BlobDirectory) -> None:
         start = await directory.reads.read_in_thread(partial(index.fill_filter, None))
         while start is not None:
             start = await directory.reads.read_in_thread(partial(index.fill_filter, start))
-    except IndexLost as error:
-        directory.monitor.report_index(error)
     except Unavailable as error:
         log.info("blobs.no_filter", folder=str(directory.folder), why=str(error))

@@ -12,6 +12,7 @@ from pathlib import Path
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.disks import StoreDisks
+from mys3d.blobs.locations import likely
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
@@ -118,7 +119,7 @@ class Machine:
         return sorted(self._name_of(directory.folder) for directory in found)
 
     def preferred(self, number: int) -> list[str]:
-        return [self._name_of(directory.folder) for directory in self.blobs._likely(name_of(number))]
+        return [self._name_of(directory.folder) for directory in likely(self.blobs._directories, name_of(number))]
 
     def states(self) -> dict[str, str]:
         """Why each directory is out of service."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from unittest import mock
 
 import pytest
 import trio
@@ -59,8 +60,9 @@ async def test_an_index_that_lacked_file_descriptors_is_reopened_as_soon_as_poss
         for seed in range(20):
             await blobs.put(blob(seed)[0], [blob(seed)[1]], EPOCH)
         with no_descriptors():
-            with pytest.raises(IndexStuck):
-                blobs.directories[0].index.flush()
+            index = blobs.directories[0].index
+            with pytest.raises(IndexStuck), mock.patch.object(index, "on_lost"):  # as a flush in RocksDB's own thread
+                index.flush()
             with pytest.raises(Unavailable):
                 await blobs.put(blob(98)[0], [blob(98)[1]], EPOCH)
             assert await blobs.read(blob(1)[0], 0, 4096) == blob(1)[1]

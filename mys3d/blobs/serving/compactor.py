@@ -12,7 +12,6 @@ import trio
 from mys3d import limits
 from mys3d.blobs import compaction, reclaiming
 from mys3d.blobs.compaction import Goal
-from mys3d.blobs.index import IndexLost
 from mys3d.blobs.record import is_shard
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.verify import Bad
@@ -40,8 +39,6 @@ async def compact(
             while await _compact_some(directory, goal, last, until, may_hurry):
                 pass
             blocker = await directory.threads.run(compaction.blocker, storage, _current_goal(directory, goal), last)
-    except IndexLost as error:
-        storage.monitor.report_index(error)
     except Unavailable as error:  # no space, or offline: a later call tries again
         log.info("blobs.not_compacted", folder=str(storage.folder), why=str(error))
         blocker = message_of(error)
@@ -114,7 +111,5 @@ async def punch_dead(directory: BlobDirectory) -> None:
         async with directory.freeing:
             if directory.offline is None and reclaiming.has_space_to_free(directory.storage):
                 await directory.threads.run(reclaiming.punch_dead, directory.storage)
-    except IndexLost as error:
-        directory.monitor.report_index(error)
-    except Unavailable as error:  # no space or no file descriptor: a later call, or compaction
+    except Unavailable as error:  # no space, no file descriptor, or offline: a later call, or compaction
         log.warning("blobs.not_reclaimed", folder=str(directory.folder), why=str(error))

@@ -170,10 +170,7 @@ class BlobDirectory:
             return False
         try:
             self.storage.forget(key)
-        except NoRoom:  # it stays held until a later attempt
-            return False
-        except IndexLost as error:
-            self.monitor.report_index(error)
+        except (NoRoom, IndexLost):  # it stays held until a later attempt
             return False
         return is_held
 

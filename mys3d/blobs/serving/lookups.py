@@ -39,16 +39,14 @@ class Lookups:
         try:
             place = self._storage.index.record_of(key)
             return place if place is not None and self._storage.index.is_held(key, place) else None
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
+        except IndexLost:
             return None
 
     def row_of(self, key: Key) -> Place | None:
         """Return where a record lies, even if it is quarantined or the directory is offline."""
         try:
             return None if self._threads.is_closed else self._storage.index.record_of(key)
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
+        except IndexLost:
             return None
 
     def may_wait(self, keys: Sequence[Key]) -> bool:
@@ -71,31 +69,22 @@ class Lookups:
         if self._loads_count % limits.lookups_per_waking == 0:  # after a sync, lookups need no thread for a while
             self._threads.spindle.begin_waking()
         look_up = partial(self._threads.calls.run, self._storage.index.records_of, keys)
-        with contextlib.suppress(IndexLost):  # the lookup that follows meets the error too
+        with contextlib.suppress(IndexLost):  # the directory is offline now, so the lookup that follows finds nothing
             await self._threads.run(look_up, is_read=True, seconds=seconds, limiter=self._threads.lookup_limiter)
 
     async def shards_of(self, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
         """As `index_ranges.shards_of`, in a thread, even if the directory is offline. Raises Unavailable."""
-        index = self._storage.index
-        try:
-            if index.has_shards:
-                return await self._scan(
-                    partial(index_ranges.shards_of, index, digests), self._threads.patience_seconds()
-                )
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
-        except Unavailable:
-            if self._storage.offline is None:
-                raise
-        return []
+        if not self._storage.index.has_shards:
+            return []
+        read = partial(index_ranges.shards_of, self._storage.index, digests)
+        return await self._scan_or_nothing(read, self._threads.patience_seconds())
 
     def held_among(self, digests: Sequence[Digest]) -> list[Digest]:
         if self._storage.offline is not None:
             return []
         try:
             places = self._storage.index.records_of(digests)
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
+        except IndexLost:
             return []
         return [Digest(key) for key, place in places.items() if place and self._storage.index.is_held(key, place)]
 
@@ -104,31 +93,28 @@ class Lookups:
             return []
         try:
             return index_ranges.stored(self._storage.index, partition, first, last)
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
+        except IndexLost:
             return []
 
     async def held_of(self, first: Digest, last: Digest) -> set[Digest]:
         """The blobs held from `first` to `last`; read in a thread."""
         if self._storage.offline is not None:
             return set()
-        try:
-            return await self._scan(lambda: set(index_ranges.between(self._storage.index, first, last)))
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
-        except Unavailable:
-            if self._storage.offline is None:
-                raise
-        return set()
+        return set(await self._scan_or_nothing(partial(index_ranges.between, self._storage.index, first, last)))
 
     async def rows_of(self, edges: Sequence[tuple[Digest, Digest]]) -> list[tuple[BlobRef, bool]]:
         """The blobs with a record in these ranges, and whether each is held; read in a thread. Raises Unavailable."""
         rows = (row for first, last in edges for row in index_ranges.records_between(self._storage.index, first, last))
+        return await self._scan(lambda: list(rows))
+
+    async def _scan_or_nothing(self, read: Callable[[], list[T]], seconds: float = math.inf) -> list[T]:
+        """As `_scan`, but a directory that is offline and cannot be read holds nothing."""
         try:
-            return await self._scan(lambda: list(rows))
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
-            raise
+            return await self._scan(read, seconds)
+        except Unavailable:
+            if self._storage.offline is None:
+                raise
+            return []
 
     async def _scan(self, read: Callable[[], T], seconds: float = math.inf) -> T:
         """Read in a thread. A cursor of rocksdict holds the GIL while it waits, so a resting disk is woken first."""

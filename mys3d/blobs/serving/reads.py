@@ -156,8 +156,7 @@ class Reads:
         try:
             step = await self._threads.run(verify_step, self._storage, self.reader, volume, offset, bytes_max, until)
             step.bad = [bad for bad in step.bad if self.quarantine(bad)]
-        except IndexLost as error:
-            self._storage.monitor.report_index(error)
+        except IndexLost:
             return Step()
         except Unavailable:  # closed, failed, or its files cannot be opened now
             await trio.sleep(limits.reclaim_seconds)
