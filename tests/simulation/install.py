@@ -36,11 +36,11 @@ from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
 from mys3d.consensus.disk import FileDisk, Loaded, Work
 from mys3d.consensus.mirrors.journal import MirroredJournal
-from mys3d.consensus.mirrors.threads import Worker
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
 from mys3d.disks import devices
 from mys3d.disks.local import Host
+from mys3d.disks.threads import Worker
 from mys3d.filesystem.durable import nearest_existing
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch

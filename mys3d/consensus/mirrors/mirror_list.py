@@ -21,12 +21,12 @@ import structlog
 from mys3d.consensus.applier import Writes
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
-from mys3d.consensus.mirrors.threads import Results, Worker, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store_faults import StoreBusy, StoreDamaged, StoreOutOfFiles
 from mys3d.disks.spindles import Spindle, Spindles
 from mys3d.disks.states import Event
 from mys3d.disks.status import Status
+from mys3d.disks.threads import Results, Worker, in_background
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.registry.codec import RowDamaged

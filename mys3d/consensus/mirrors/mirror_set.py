@@ -22,11 +22,11 @@ from mys3d.consensus.mirrors.filling import Filling, empty_place
 from mys3d.consensus.mirrors.journal import MirroredJournal
 from mys3d.consensus.mirrors.mirror_list import STOPPING, Mirror, MirrorList, Place, Record
 from mys3d.consensus.mirrors.store import MirroredStore
-from mys3d.consensus.mirrors.threads import Results, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import spare_threads
 from mys3d.consensus.ticker import in_thread
 from mys3d.disks.spindles import Spindles
+from mys3d.disks.threads import Results, in_background
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.runtime.ticks import next_tick

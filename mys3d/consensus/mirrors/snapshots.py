@@ -12,9 +12,9 @@ from typing import Final, TypeVar
 
 from mys3d.consensus.generations import Checkpoint, Incoming, Received
 from mys3d.consensus.mirrors.mirror_list import INSTALLING, Mirror, MirrorList, cause_of, is_fault_of_disk
-from mys3d.consensus.mirrors.threads import in_background
 from mys3d.consensus.scratch import ScratchFile
 from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.disks.threads import in_background
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.ports import SnapshotFile

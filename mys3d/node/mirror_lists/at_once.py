@@ -10,7 +10,7 @@ from functools import partial
 from typing import TypeVar
 
 from mys3d import limits
-from mys3d.consensus.mirrors.threads import Results, in_background
+from mys3d.disks.threads import Results, in_background
 
 T = TypeVar("T")
 

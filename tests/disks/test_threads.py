@@ -4,7 +4,7 @@ import threading
 from functools import partial
 
 from mys3d import limits
-from mys3d.consensus.mirrors.threads import Results, Worker, in_background
+from mys3d.disks.threads import Results, Worker, in_background
 
 
 def test_a_worker_runs_its_jobs_in_order_and_errors_are_kept():
