@@ -222,7 +222,7 @@ class BlobStore:
             yield directory, patience
         serving = [directory for directory in self.directories if directory.offline is None]
         holders = [each for each in serving if each.lookups.may_wait([digest]) or each.lookups.find(digest) is not None]
-        for directory in sorted(holders, key=lambda directory: directory.threads.stalled_seconds()):
+        for directory in sorted(holders, key=lambda directory: directory.threads.calls.stalled_seconds()):
             yield directory, math.inf
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:

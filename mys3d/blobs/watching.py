@@ -10,26 +10,26 @@ import trio
 from mys3d import limits
 from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.serving.directory import BlobDirectory
+from mys3d.disks.stalls import Stall
 from mys3d.messages import Message
 from mys3d.runtime.ticks import next_tick
 
 
 async def watch(directories: BlobDirectories, is_quiet: Callable[[], bool]) -> None:
     """Notice disks that are gone or hang, until cancelled."""
-    looks: dict[BlobDirectory, int] = {}
+    stalls: dict[BlobDirectory, Stall] = {}
     probe_at = 0.0
     async with trio.open_nursery() as nursery:
         while True:
             await next_tick(limits.disk_probe_seconds)
-            looks = {each: looks.get(each, 0) + 1 for each in directories.each if _hangs_alone(directories, each)}
-            for directory, count in looks.items():
-                # Looks count as well as time: after a pause of this process, all calls have taken long.
-                is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
-                if is_watched and directory.threads.is_hung():
+            stalls = {each: stalls.get(each) or Stall() for each in directories.each if _hangs_alone(directories, each)}
+            for directory, stall in stalls.items():
+                stall.observe(limits.disk_probe_seconds)
+                if stall.seconds >= limits.disk_hung_seconds / 2 and directory.threads.is_hung():
                     directory.monitor.report_fault(Message("blobs.hung", seconds=limits.disk_hung_seconds))
             # An idle disk may hang just as well, so it has to show that it answers.
-            reads = any(directory.threads.stalled_seconds() >= limits.disk_hung_seconds / 2 for directory in looks)
-            is_due = bool(looks) or trio.current_time() >= probe_at or not is_quiet()
+            reads = any(each.threads.calls.stalled_seconds() >= limits.disk_hung_seconds / 2 for each in stalls)
+            is_due = bool(stalls) or trio.current_time() >= probe_at or not is_quiet()
             if is_due:
                 probe_at = trio.current_time() + limits.quiet_disk_seconds
             for directory in directories.each:

@@ -96,11 +96,6 @@ class Spindle:
             self._woken.clear()
             threading.Thread(target=self._wake, name="spin-up", daemon=True).start()
 
-    def wake(self) -> None:
-        """As `Spindles.wake`, for this disk alone."""
-        self.begin_waking()
-        self.wait_until_woken()
-
     def wait_until_woken(self) -> None:
         while self.is_resting() and not self._woken.wait(limits.mirror_wait_seconds):
             pass

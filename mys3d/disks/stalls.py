@@ -1,4 +1,9 @@
-"""Notices that a disk takes long to answer, by the age of the calls that wait for it."""
+"""Measures how long a disk has not responded.
+
+The age of the oldest call (`CallTimer`) only steers requests to other disks. Invariant: a directory is given up only
+for a `Stall`, which is counted in checks: after a suspension of this process, every call is old.
+Source: docs/develop/disk-states.md.
+"""
 
 from collections.abc import Callable
 from typing import Final, TypeVar, TypeVarTuple, Unpack
@@ -7,6 +12,20 @@ from mys3d import limits
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
+
+
+class Stall:
+    """The time for which a watcher has seen a disk make no progress. Each watcher compares it with its own deadline."""
+
+    def __init__(self) -> None:
+        self.seconds = 0.0
+
+    def observe(self, interval_seconds: float, *, is_excused: bool = False) -> None:
+        """Count a check that found no progress. It `is_excused` while a disk spins up, or no other one does better."""
+        self.seconds += 0.0 if is_excused else interval_seconds
+
+    def end(self) -> None:
+        self.seconds = 0.0
 
 
 class CallTimer:

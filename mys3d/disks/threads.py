@@ -1,7 +1,7 @@
-"""Runs one job for each mirror at the same time.
+"""Runs one job for each disk at the same time.
 
 Invariant: the waiting thread makes no call to a disk itself, so it can leave a job that hangs behind. It is woken once,
-by the job that ends last. Time is counted in waits, so a process that was suspended does not take its disks for hung.
+by the job that ends last.
 """
 
 import itertools
@@ -11,6 +11,7 @@ from collections.abc import Callable, Hashable
 from typing import Final, Generic, TypeVar
 
 from mys3d import limits
+from mys3d.disks.stalls import Stall
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -66,7 +67,8 @@ class Results(Generic[K, T]):
 
     def wait(self, is_awaited: Callable[[], bool], is_late: Callable[[], bool], seconds: float) -> None:
         """Return when all jobs have ended, when none `is_awaited` any more, or after `seconds` of being late."""
+        stall = Stall()
         while self._count and not self._done.acquire(timeout=limits.mirror_wait_seconds):
-            seconds -= limits.mirror_wait_seconds * is_late()
-            if seconds <= 0 or not is_awaited():
+            stall.observe(limits.mirror_wait_seconds, is_excused=not is_late())
+            if stall.seconds >= seconds or not is_awaited():
                 return

@@ -121,7 +121,8 @@ class Lookups:
 
         def wake_and_read() -> T:
             if self._threads.spindle.is_resting(limits.lookup_pause_seconds):
-                self._threads.spindle.wake()
+                self._threads.spindle.begin_waking()
+                self._threads.spindle.wait_until_woken()
             return read()
 
         return await self._threads.run(wake_and_read, is_read=True, seconds=seconds)

@@ -44,7 +44,7 @@ class DirectoryThreads:
         """Refuse further calls, and wait for those under way. False: the disk hangs, and they were abandoned."""
         self.is_closed, began = True, self.monotonic()
         while self.is_busy():
-            is_hung = self._storage.offline is not None and self.is_stalled()
+            is_hung = self._storage.offline is not None and self.calls.is_stalled()
             if is_hung or self.monotonic() - began >= limits.disk_hung_seconds:
                 self._storage.monitor.status.report(Event.CLOSED, Message("blobs.stalled"))
                 self._abandon_calls()
@@ -53,13 +53,6 @@ class DirectoryThreads:
                 await self._unused.park()
         return True
 
-    def stalled_seconds(self) -> float:
-        """Return for how long the oldest read, write or probe has been waiting for the disk."""
-        return self.calls.stalled_seconds()
-
-    def is_stalled(self) -> bool:
-        return self.calls.is_stalled()
-
     def is_hung(self) -> bool:
         """True if a call has waited too long. The directory goes offline for this only if another disk answers."""
         return not self.patience_seconds()
@@ -67,11 +60,11 @@ class DirectoryThreads:
     def patience_seconds(self) -> float:
         """How much longer a call may wait before the disk counts as hung. One that may be asleep gets more time."""
         seconds = limits.spin_up_seconds_max if self.spindle.is_resting() else limits.disk_hung_seconds
-        return max(0.0, seconds - self.stalled_seconds())
+        return max(0.0, seconds - self.calls.stalled_seconds())
 
     def abandon_stalled_calls(self) -> None:
         """If the disk hangs, let all who wait for it go on with Unavailable."""
-        if self.is_stalled():
+        if self.calls.is_stalled():
             self._abandon_calls()
 
     def _abandon_calls(self) -> None:
@@ -93,7 +86,7 @@ class DirectoryThreads:
         """
         await trio.lowlevel.checkpoint_if_cancelled()
         with self.in_use(), trio.move_on_after(seconds) as scope:
-            if self._storage.offline is not None and self.is_stalled():
+            if self._storage.offline is not None and self.calls.is_stalled():
                 raise Unavailable(self._storage.offline)
             scope.shield, self._waits[scope] = not is_read, None
             timed = self.spindle.probe if is_probe else self.spindle.call

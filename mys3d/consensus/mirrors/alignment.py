@@ -16,13 +16,7 @@ from mys3d.consensus import segments
 from mys3d.consensus.disk import BASE, FileDisk, Loaded, Work
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.messages import Entry
-from mys3d.consensus.mirrors.mirror_list import (
-    Mirror,
-    MirrorList,
-    Place,
-    cause_of,
-    is_fault_of_disk,
-)
+from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, cause_of, is_fault_of_disk
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists, list_matching

@@ -22,14 +22,7 @@ from mys3d.consensus.generation_files import INCOMING_PREFIX, GenerationFiles
 from mys3d.consensus.generations import Checkpoint
 from mys3d.consensus.mirrors.alignment import INCARNATION_NAME
 from mys3d.consensus.mirrors.journal import MirroredJournal
-from mys3d.consensus.mirrors.mirror_list import (
-    PLANNED,
-    Mirror,
-    MirrorList,
-    Place,
-    cause_of,
-    is_fault_of_disk,
-)
+from mys3d.consensus.mirrors.mirror_list import PLANNED, Mirror, MirrorList, Place, cause_of, is_fault_of_disk
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged

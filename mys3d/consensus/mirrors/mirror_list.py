@@ -24,6 +24,7 @@ from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store_faults import StoreBusy, StoreDamaged, StoreOutOfFiles
 from mys3d.disks.spindles import Spindle, Spindles
+from mys3d.disks.stalls import Stall
 from mys3d.disks.states import Event
 from mys3d.disks.status import Status
 from mys3d.disks.threads import Results, Worker, in_background
@@ -76,7 +77,7 @@ class Mirror:
     ahead_index: int = 0  # at the start its rows ended with this entry, which the others have not reached; 0: no
     backlog: deque[tuple[Writes, int]] = field(default_factory=deque)  # batches that it lacks, and their bytes
     backlog_bytes: int = 0
-    stalled_seconds: float = 0.0  # for so long it has accepted nothing of its backlog
+    stall: Stall = field(default_factory=Stall)  # for so long it has accepted nothing of its backlog
 
     @property
     def loss(self) -> Message | None:

@@ -20,13 +20,7 @@ import trio
 from mys3d import limits
 from mys3d.consensus.applier import Writes
 from mys3d.consensus.generations import Checkpoint
-from mys3d.consensus.mirrors.mirror_list import (
-    Mirror,
-    MirrorList,
-    Place,
-    cause_of,
-    is_fault_of_disk,
-)
+from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, Place, cause_of, is_fault_of_disk
 from mys3d.consensus.mirrors.readers import FailoverReader, FailoverSnapshot
 from mys3d.consensus.mirrors.snapshots import (
     MirrorExport,
@@ -230,10 +224,10 @@ class MirroredStore:
         """On the loop, every `seconds`: continue with backlogs, and let go of lost mirrors."""
         for mirror in self._mirrors.current:
             if mirror.backlog:
-                mirror.stalled_seconds += 0.0 if self._mirrors.spindles.spin_up_seconds() else seconds
+                mirror.stall.observe(seconds, is_excused=self._mirrors.spindles.spin_up_seconds() > 0)
                 self._try_backlog(mirror, limits.mirror_merged_batches_max)
-            if mirror.stalled_seconds > limits.mirror_flush_seconds and any(m.is_level for m in self._mirrors.current):
-                self._mirrors.lose(mirror, Message("metadata_disks.lost-stalled", seconds=mirror.stalled_seconds))
+            if mirror.stall.seconds > limits.mirror_flush_seconds and any(m.is_level for m in self._mirrors.current):
+                self._mirrors.lose(mirror, Message("metadata_disks.lost-stalled", seconds=mirror.stall.seconds))
         self._announce()
 
     # --- inside
@@ -330,7 +324,7 @@ class MirroredStore:
                 mirror.store.write(list({key: value for writes, _ in batches for key, value in writes}.items()))
             for _ in batches:
                 mirror.backlog_bytes -= mirror.backlog.popleft()[1]
-            mirror.stalled_seconds = 0.0
+            mirror.stall.end()
             mirror.is_level = not mirror.backlog and not mirror.ahead_index
             if mirror.loss:  # checked afterwards, since any thread may lose it
                 mirror.is_level = False
