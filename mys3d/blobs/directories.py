@@ -31,6 +31,7 @@ from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
 from mys3d.disks import devices
+from mys3d.disks.local import LocalDisks
 from mys3d.disks.spindles import Spindles
 from mys3d.disks.states import AWAITED, RETRIED, Event, State
 from mys3d.disks.status import Outages
@@ -69,12 +70,10 @@ class Hardware(msgspec.Struct, frozen=True):
 
     calls: DiskCalls
     space: Callable[[Path], Space]
-    disk_of: Callable[[Path], str]
+    local: LocalDisks
     other_node_at: Callable[[Path], str]  # the id of another node whose metadata is in or around a directory
-    monotonic: Callable[[], float]
     volumes_open_max: int
     capacity_bytes: int | None  # how much all directories together may hold; None: as much as fits on their disks
-    class_of: Callable[[Path], str]
     metadata_class: str = ""  # of the disk from which the node has started
 
 
@@ -110,7 +109,7 @@ class BlobDirectories:
         self.changing: Final = trio.Lock()
         self.suspicions_count = 0  # of those that may mean a lost copy
         self.damaged_count = 0
-        self._entered_at = hardware.monotonic()
+        self._entered_at = hardware.local.host.monotonic()
         self.on_losses: Final[list[Callable[[], None]]] = []
         self.on_damages: Final[list[Callable[[BlobRef], None]]] = []
         self.on_shard_losses: Final[list[Callable[[Digest | None], None]]] = []
@@ -118,7 +117,7 @@ class BlobDirectories:
         self.on_changes: Final[list[Callable[[], None]]] = []
         self.on_suspicions: Final[list[Suspicion]] = []
         self.world: Final = World(
-            *(cluster_id, hardware.calls, self._space, hardware.monotonic, spindles),
+            *(cluster_id, hardware.calls, self._space, hardware.local.host.monotonic, spindles),
             *(self._on_offline, self._notify, self._on_damage, self._on_write),
         )
         self._lineup = Lineup((), 0, 1, ())
@@ -197,9 +196,9 @@ class BlobDirectories:
         """Waits for the disk. Raises Unavailable, OSError."""
         if self.owner is not None and (objection := self.owner.objection(path)):
             raise Unavailable(objection)
-        world, disk = self.world, self.hardware.disk_of(path)
+        world, disk = self.world, self.disk_of(path)
         files_max = max(limits.volumes_open_min, self.hardware.volumes_open_max // max(1, len(self.folders)))
-        needs_marker = devices.spans_namespaces(disk) and self.is_new_node() and not is_there(path)
+        needs_marker = devices.spans_namespaces(disk) and self.roster.is_empty() and not is_there(path)
         storage = VolumeStorage(path, world.cluster_id, world.calls, world.space, expected, files_max)
         if needs_marker:
             try:
@@ -210,15 +209,15 @@ class BlobDirectories:
         if self.owner is not None:
             self.owner.take(path)
         world.spindles.of(path).classify()
-        return storage, disk, self.hardware.class_of(path)
+        return storage, disk, self.hardware.local.class_of(path)
 
     def _directory(self, opened: Opened) -> BlobDirectory:
         storage, disk, disk_class = opened
         return BlobDirectory(storage, self.folders[storage.folder].capacity_bytes, self.world, disk, disk_class)
 
-    def is_new_node(self) -> bool:
-        """True until the directories of the first start have been opened."""
-        return not self.roster.directories()
+    def disk_of(self, path: Path) -> str:
+        """Name the disk of a directory, or of one that would be created there. Raises OSError."""
+        return drives.disk_of_directory(path, self.hardware.local, is_new_node=self.roster.is_empty())
 
     async def close(self) -> None:
         for directory in self.each:
@@ -231,7 +230,7 @@ class BlobDirectories:
         directory = self._directory(opened)
         names = devices.merged(each.own_disk for each in (*self.each, directory))
         is_harmless = not directory.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
-        self.each, self._entered_at = [*self.each, directory], self.hardware.monotonic()
+        self.each, self._entered_at = [*self.each, directory], self.hardware.local.host.monotonic()
         if directory.index.blobs_count:
             self.touches.touch_all(self.newest_touch)  # its rows may lack touches
         if directory.index.has_shards:

@@ -126,6 +126,10 @@ class Roster:
         """The id of each directory that the node has used and not removed, by its path."""
         return {Path(path): bytes.fromhex(each) for path, each in self._stored.directories.items()}
 
+    def is_empty(self) -> bool:
+        """True until the directories of the first start have been opened."""
+        return not self._stored.directories
+
     def knows(self, path: Path) -> bool:
         """True if `path` names one of the directories, in service or not."""
         return any(is_same_place(Path(each), path) for each in self._stored.directories)

@@ -6,7 +6,6 @@ its copies are no longer held, and the listeners are notified of the loss.
 """
 
 import math
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +18,6 @@ from mys3d import limits
 from mys3d.blobs import compaction, scrubbing
 from mys3d.blobs.directories import BlobDirectories, Hardware, Owner
 from mys3d.blobs.disks import StoreDisks
-from mys3d.blobs.drives import disk_of_directory
 from mys3d.blobs.index import IndexLost
 from mys3d.blobs.locations import Locations, likely, read_first
 from mys3d.blobs.maintenance import Maintenance
@@ -66,11 +64,9 @@ class BlobStore:
         mirrors_count: int = 1,
         calls: DiskCalls | None = None,
         space: Callable[[Path], Space] = measure,
-        disk_of: Callable[[Path], str] | None = None,
         local_disks: LocalDisks | None = None,  # None: nothing is declared
         metadata_class: str = "",
         other_node_at: Callable[[Path], str] = lambda _: "",
-        monotonic: Callable[[], float] = time.monotonic,
         volumes_open_max: int = limits.volumes_open_max,
         capacity_bytes: int | None = None,
         direct_writes: bool = True,  # False: all blobs are written through the page cache
@@ -82,18 +78,10 @@ class BlobStore:
         `copies_count`, `mirrors_count`: as for `Disks.want`. `capacity_bytes`: how much all directories together may
         hold, with all copies. None: as much as fits on their disks.
         """
-        calls, local = calls or DiskCalls(), local_disks or LocalDisks()
-        hardware = Hardware(
-            calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0),
-            space,
-            disk_of or (lambda path: disk_of_directory(path, local, is_new_node=self._directories.is_new_node())),
-            other_node_at,
-            monotonic,
-            volumes_open_max,
-            capacity_bytes,
-            local.class_of,
-            metadata_class,
-        )
+        calls = calls or DiskCalls()
+        calls = calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0)
+        local = local_disks or LocalDisks()
+        hardware = Hardware(calls, space, local, other_node_at, volumes_open_max, capacity_bytes, metadata_class)
         self._folders, self._roster, self._data = tuple(folders), roster, data
         self._keeps_left_out = keeps_left_out
         self._directories = BlobDirectories(

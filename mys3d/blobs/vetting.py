@@ -56,8 +56,8 @@ def refuse_unwritable(folder: Path) -> None:
 def _examine(directories: BlobDirectories, given: Path, replaced: Path | None) -> NewDisk:
     folder = _folder_at(directories, given, replaced)
     _refuse_overlap(directories, folder, replaced)
-    disk, space = directories.hardware.disk_of(folder), directories.world.space(nearest_existing(folder))
-    room_bytes, disk_class = max(0, space.disk_room_bytes), directories.hardware.class_of(folder)
+    disk, space = directories.disk_of(folder), directories.world.space(nearest_existing(folder))
+    room_bytes, disk_class = max(0, space.disk_room_bytes), directories.hardware.local.class_of(folder)
     new = NewDisk(str(folder), disk, space.device, space.size_bytes, room_bytes, disk_class=disk_class)
     found = _directory_in(directories, folder, replaced)
     if found is not None and (directories.roster.path_of(found) is not None or directories.roster.was_removed(found)):
@@ -151,7 +151,7 @@ def _doubts_of_disk(directories: BlobDirectories, folder: Path, disk: str, repla
         if names[directory.own_disk] == names[disk]:
             return [Message("disks.same-disk", path=folder, disk=disk, other=directory.folder)]
     for place in (_ROOT, *(devices.mount_of(directory.folder).parent for directory in others)):
-        if devices.overlap(directories.hardware.disk_of(place), disk) and not _is_mounted_below(folder, place):
+        if devices.overlap(directories.disk_of(place), disk) and not _is_mounted_below(folder, place):
             return [Message("disks.same-file-system", path=folder, place=place)]
     return []
 

@@ -196,7 +196,6 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
         capacity_bytes=config.capacity_bytes,
         local_disks=local,
         metadata_class=local.class_of(*folders),
-        monotonic=local.host.monotonic,
         direct_writes=config.direct_writes,
         spindles=local.spindles,
     )

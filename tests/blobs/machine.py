@@ -17,7 +17,7 @@ from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
-from mys3d.disks.local import LocalDisks
+from mys3d.disks.local import Host, LocalDisks
 from mys3d.filesystem import durable
 from mys3d.limits import MIB
 from mys3d.messages import verbatim
@@ -52,6 +52,13 @@ def take_offline(disks: StoreDisks, path: str, why: str) -> None:
             directory.storage.report_fault(verbatim(why))
 
 
+def local_disks(monotonic: Callable[[], float], disk_of: Callable[[Path], str] | None = None, classes=()) -> LocalDisks:
+    """The disks of a host that has this clock, and names its disks in this way."""
+    host = Host()
+    host.monotonic, host.disk_of = monotonic, disk_of or host.disk_of
+    return LocalDisks((), classes, host)
+
+
 class Machine:
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -81,9 +88,9 @@ class Machine:
             copies_count=copies_count,
             calls=DiskCalls(sync=self._sync),
             space=self._space,
-            disk_of=self.disk_of,
-            local_disks=LocalDisks((), ((self.root, self.disk_class), *self.classes.items())),
-            monotonic=lambda: self.now,
+            local_disks=local_disks(
+                lambda: self.now, self.disk_of, ((self.root, self.disk_class), *self.classes.items())
+            ),
             **more,
         )
         async with self.blobs:

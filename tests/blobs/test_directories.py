@@ -23,6 +23,7 @@ from mys3d.messages import verbatim
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.ports import Buffer
+from tests.blobs.machine import local_disks
 
 Build = Callable[..., tuple[Digest, bytes]]
 Open = Callable[..., BlobStore]
@@ -55,7 +56,9 @@ def open_several(tmp_path: Path, disks: Disks) -> Open:
         folders = [Folder(tmp_path / "mnt" / name, size) for name, size in zip(names, capacities, strict=False)]
         roster, data = durable.Folder(tmp_path / "data"), tmp_path / "data"
         # The clock stands: a write that seems to stall on a busy machine would get a further copy on another disk.
-        return BlobStore(folders, CLUSTER, space=disks.space, roster=roster, data=data, monotonic=lambda: 0.0)
+        return BlobStore(
+            folders, CLUSTER, space=disks.space, roster=roster, data=data, local_disks=local_disks(lambda: 0.0)
+        )
 
     return make
 
@@ -170,7 +173,9 @@ async def test_three_damaged_blobs_within_a_minute_take_a_directory_offline_if_t
 ) -> None:
     minutes = [0.0]
     folders = [Folder(tmp_path / name) for name in "ab"]
-    async with BlobStore(folders, CLUSTER, space=disks.space, monotonic=lambda: minutes[0] * 60) as blobs:
+    async with BlobStore(
+        folders, CLUSTER, space=disks.space, local_disks=local_disks(lambda: minutes[0] * 60)
+    ) as blobs:
         names = await fill(blobs, blob, 60)
         mine = [name for name in names if blobs.directories[0].lookups.find(name) is not None]
         for name in mine[:4]:

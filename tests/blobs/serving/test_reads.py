@@ -5,6 +5,7 @@ from pathlib import Path
 
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.model.copies import Copy, CopyState
+from tests.blobs.machine import local_disks
 from tests.blobs.test_store import CLUSTER, EPOCH, Build, Open, Rot, put_damaged
 
 
@@ -43,7 +44,9 @@ async def test_a_quarantine_survives_a_restart(open_store: Open, blob: Build, ro
 async def test_have_finds_damage_once_the_verification_is_old(tmp_path: Path, blob: Build, rot: Rot) -> None:
     hours = [0.0]
     name, data = blob(1)
-    async with BlobStore([Folder(tmp_path / "blobs")], CLUSTER, monotonic=lambda: hours[0] * 3600) as blobs:
+    async with BlobStore(
+        [Folder(tmp_path / "blobs")], CLUSTER, local_disks=local_disks(lambda: hours[0] * 3600)
+    ) as blobs:
         await blobs.put(name, [data], EPOCH)
         rot(blobs, name)
         assert await blobs.have(name, EPOCH)
