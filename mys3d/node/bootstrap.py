@@ -23,7 +23,7 @@ from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.consensus.consensus import Consensus
 from mys3d.disks import devices
-from mys3d.disks.local import THIS_HOST, Host, LocalDisks
+from mys3d.disks.local import LocalDisks
 from mys3d.duties.membership.key_rotation import write_down
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.messages import Message
@@ -66,11 +66,11 @@ async def become_ready(
     keys: Keychain,
     known: Acquaintances,
     consensus: Consensus,
-    host: Host,
+    local: LocalDisks,
 ) -> str:
     """Create the cluster, or continue with the existing one. Returns the name of this node."""
     if founding.is_founder(identity):
-        plan = await trio.to_thread.run_sync(first_start_of, config, identity, host)
+        plan = await trio.to_thread.run_sync(first_start_of, config, identity, local)
         await first_start(ports, keys, plan)
     await catch_up(ports)
     known.have_caught_up()
@@ -100,7 +100,7 @@ async def catch_up(ports: Ports) -> None:
         await trio.sleep(limits.membership_tick_seconds)  # a barrier without a majority fails at once
 
 
-def first_start_of(config: NodeConfig, identity: Identity, host: Host = THIS_HOST) -> FirstStart:
+def first_start_of(config: NodeConfig, identity: Identity, local: LocalDisks) -> FirstStart:
     """What the founder of a cluster needs to know; generates and keeps a root key when none is configured."""
     access_key, secret_key = _root_key(config)
     return FirstStart(
@@ -112,7 +112,7 @@ def first_start_of(config: NodeConfig, identity: Identity, host: Host = THIS_HOS
         access_key=AccessKey(access_key),
         secret=secret_key,
         bucket=parse_bucket_name(config.bucket) if config.bucket is not None else None,
-        settings=first_settings(config, host),
+        settings=first_settings(config, local),
         certificate=identity.certificate,
     )
 
@@ -164,23 +164,23 @@ def settings_of(config: NodeConfig) -> ChangeSettings:
     return ChangeSettings(**config.cluster)
 
 
-def first_settings(config: NodeConfig, host: Host = THIS_HOST) -> ChangeSettings:
+def first_settings(config: NodeConfig, local: LocalDisks) -> ChangeSettings:
     """The settings of a new cluster: by default, several disks protect each other by erasure coding, and SSDs
     beside hard disks get the metadata and the small blobs."""
-    configured, count = settings_of(config), disks_count(config, host)
+    configured, count = settings_of(config), disks_count(config, local)
     survive = (default_survive(count) or None) if configured.survive is None else configured.survive
     coding = configured.erasure_coding or (ErasureCoding.ON if survive and count > 1 else None)
-    classes = {LocalDisks((), config.disk_classes, host).class_of(folder.path) for folder in config.blobs}
+    classes = {local.class_of(folder.path) for folder in config.blobs}
     tiering = configured.disk_tiering or (DiskTiering.ON if classes >= {devices.SSD, devices.HDD} else None)
     return msgspec.structs.replace(configured, survive=survive, erasure_coding=coding, disk_tiering=tiering)
 
 
-def disks_count(config: NodeConfig, host: Host = THIS_HOST) -> int:
+def disks_count(config: NodeConfig, local: LocalDisks) -> int:
     """How many separate disks the directories for blobs are on."""
     disks = set()
     for folder in config.blobs:
         try:
-            disks.add(disk_of_directory(folder.path, LocalDisks(config.drives, (), host)))
+            disks.add(disk_of_directory(folder.path, local))
         except OSError as error:
             log.warning("a directory does not count as a disk", path=str(folder.path), why=str(error))
     return len(set(devices.merged(disks).values()))

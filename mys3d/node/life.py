@@ -441,8 +441,8 @@ class Node:
         """Say that this node is ready, as soon as it is."""
         sources = await trio.to_thread.run_sync(sources_of, self.config)
         config = without_declared(self.config, sources)
-        known, host = self.acquaintances, self.files.local_disks.host
-        name = await become_ready(config, self.identity, self.ports, self.keys, known, self.consensus, host)
+        known, local = self.acquaintances, self.files.local_disks
+        name = await become_ready(config, self.identity, self.ports, self.keys, known, self.consensus, local)
         await trio.to_thread.run_sync(self.files.copy_files)
         await self.placing.begin()
         if config.drives or config.disk_classes:

@@ -20,6 +20,7 @@ from mys3d.config import BlobsFolder, Credentials, NodeConfig, read_credentials,
 from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.disks import devices
+from mys3d.disks.local import LocalDisks
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId
@@ -279,7 +280,10 @@ def test_a_new_cluster_survives_by_the_number_of_its_disks_unless_configured(
     monkeypatch.setattr(devices, "disk_of", disk_of)
     folders = tuple(BlobsFolder(Path(disk, str(number)), None) for number, disk in enumerate(disks))
     config = config_of(blobs=folders, cluster={} if configured is None else {"survive": configured})
-    assert first_settings(config).survive == survive
+    assert first_settings(config, LocalDisks()).survive == survive
     is_coded = bool(survive) and len(set(disks) - {"!"}) > 1
-    assert first_settings(config).erasure_coding == ("on" if is_coded else None)
-    assert first_settings(config_of(blobs=folders, cluster={"erasure_coding": "off"})).erasure_coding == "off"
+    assert first_settings(config, LocalDisks()).erasure_coding == ("on" if is_coded else None)
+    assert (
+        first_settings(config_of(blobs=folders, cluster={"erasure_coding": "off"}), LocalDisks()).erasure_coding
+        == "off"
+    )

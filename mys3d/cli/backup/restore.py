@@ -35,6 +35,7 @@ from mys3d.cli.profiles import refuse_profile
 from mys3d.cli.suggestions import with_data
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import ErasureCoding
+from mys3d.disks.local import LocalDisks
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists
 from mys3d.messages.units import counted, span
@@ -165,7 +166,7 @@ def _refuse_used(config: NodeConfig) -> None:
 
 def _advise_on_disks(config: NodeConfig, survive: int) -> None:
     """A restore writes one copy, and keeps the `survive` of the backup whatever disks this machine has."""
-    count = bootstrap.disks_count(config)
+    count = bootstrap.disks_count(config, LocalDisks(config.drives))
     if survive >= count:
         advice = f"the backup has survive {survive}, which needs more disks or machines: see `mys3d status`"
     elif survive:
