@@ -23,7 +23,7 @@ log = structlog.get_logger("mys3d.blobs")
 
 
 class Monitor:
-    """Any thread may use it."""
+    """Turns the errors of one open directory into events of its status. Any thread may use it."""
 
     def __init__(self, folder: Path, identity: Identity) -> None:
         """Raises OSError."""

@@ -34,7 +34,7 @@ Span = tuple[int, int, int]  # a volume, and the bytes [start, stop) of its file
 
 
 class Volumes(Protocol):
-    """What reads need of a `Directory`."""
+    """What reads need of a `VolumeStorage`."""
 
     def pin(self, number: int, /) -> Volume | None: ...
 

@@ -1,6 +1,7 @@
 """Tells a node on which disk a directory lies, of which class that is, and whether it sleeps.
 
-Invariant: what the operator has declared for the nearest path counts more than what the host says.
+Invariant: a declared class replaces the detected one, and declared drives are added to the detected ones. Of several
+declarations, that of the nearest path counts.
 Source: docs/decisions/0102-drives-are-known-or-declared.md.
 """
 

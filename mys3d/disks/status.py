@@ -23,7 +23,7 @@ class Status:
         self._lock: Final = threading.Lock()
 
     def subscribe(self, listener: Callable[[Event], None]) -> None:
-        """Have `listener` called with the event that takes the directory out of service, in the thread of that."""
+        """Call `listener` with the event that takes the directory out of service, in the reporting thread."""
         self._listeners.append(listener)
 
     def report(self, event: Event, cause: Message) -> bool:

@@ -24,5 +24,5 @@ def test_every_pair_of_state_and_event_leads_where_the_manual_says() -> None:
 
 
 @pytest.mark.parametrize("state", State)
-def test_no_event_leaves_or_puts_a_directory_in_service(state: State) -> None:
+def test_after_any_event_a_directory_is_out_of_service(state: State) -> None:
     assert State.SERVING not in {next_state(state, event) for event in Event}

@@ -314,7 +314,7 @@ class SimulatedNode:
         return [] if self.node is None else self.node.blobs.directories
 
     def has_failed_directory(self, why: str = "") -> bool:
-        """As status reports it. A failed directory is closed once its copies are restored, and is then no directory."""
+        """Ask the usage, as status does: it also lists a failed directory that has been closed."""
         try:
             directories = () if self.node is None else self.node.blobs.usage().directories
             return any(each.offline and why in each.offline for each in directories)
@@ -323,9 +323,9 @@ class SimulatedNode:
 
     def rot(self, digest: Digest, dice: Random) -> bool:
         """Flip a bit of the record of a blob. False: it is not held here."""
-        for directory in (
-            self.directories() if self.disk.is_on else ()
-        ):  # after a power cut the index may name wiped volumes
+        if not self.disk.is_on:  # after a power cut the index may name wiped volumes
+            return False
+        for directory in self.directories():
             place = directory.index.find(digest)
             if place is not None:
                 path = volume.path_of(directory.folder, place.volume)
