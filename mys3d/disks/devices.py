@@ -60,6 +60,11 @@ def disk_of(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> str:
     return f"zfs-{mount.source.partition('/')[0]}" if mount.kind == "zfs" else f"{mount.kind}-{mount.device}"
 
 
+def drives_under(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> list[str]:
+    """Return the kernel's names of the drives below `path`. Empty: they are not known. Raises OSError."""
+    return _drives_of(*_file_system_of(path, mounted), system)
+
+
 def with_declared(disk: str, names: Iterable[str]) -> str:
     """Extend the name of a disk by the operator's names for its drives."""
     return _JOINT.join(sorted({*disk.split(_JOINT), *(_DECLARED + name for name in names)}))

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 from typing import Final
 
-from mys3d.disks import devices
+from mys3d.disks import devices, labels
 from mys3d.disks.spindles import Spindles
 
 
@@ -21,6 +21,9 @@ class Host:
 
     def is_rotational(self, path: Path) -> bool:
         return devices.is_rotational(path)
+
+    def label_of(self, path: Path) -> labels.DiskLabel:
+        return labels.label_of(path)
 
     def monotonic(self) -> float:
         return time.monotonic()

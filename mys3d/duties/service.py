@@ -3,7 +3,7 @@
 Invariant: bytes from a peer are stored only if their digest matches the name.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -12,6 +12,7 @@ import msgspec
 
 from mys3d import __version__, limits
 from mys3d.auth.admission import admit
+from mys3d.disks.labels import DiskLabel
 from mys3d.duties.duty import is_witness
 from mys3d.duties.erasure.shard_service import ShardService
 from mys3d.duties.repair import peer_sweeps
@@ -31,7 +32,7 @@ from mys3d.model.digest import Digest
 from mys3d.model.members import PLAIN_JOIN, JoinOptions
 from mys3d.model.names import GcEpoch
 from mys3d.model.scrub import ScrubAction, ScrubReport
-from mys3d.ports import Buffer, Bytes, JoinAdmission, NodeStatus, Ports
+from mys3d.ports import Buffer, Bytes, DiskUsage, JoinAdmission, NodeStatus, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import JoinMember
 from mys3d.runtime.meters import traffic
@@ -119,10 +120,13 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
     """The state of this node, and its leader."""
     raft, unfound = ports.registry.status(), missing.unfound()
     others = [member.id for member in queries.members(ports.registry.view()) if member.id != ports.node]
+    usage = ports.blobs.usage()
+    labels = ports.disk_labels(usage)
     return NodeStatus(
         node=ports.node,
         raft=raft,
-        disk=ports.blobs.usage(),
+        disk=_with_mount_points(usage, labels),
+        disk_labels=labels,
         blobs_missing=missing.blobs_missing,
         reconciling=missing.reconciling,
         version=__version__,
@@ -146,3 +150,12 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         coding=with_suspects(ports, replace(ports.coding, lacking=dict(ports.coding.lacking))),
         coded_unfound_count=max(0, len(unfound) - (missing.blobs_missing - missing.copies_coming)),
     )
+
+
+def _with_mount_points(usage: DiskUsage, labels: Mapping[str, DiskLabel]) -> DiskUsage:
+    """A directory that was missing at the start has only a remembered mount point."""
+    directories = (
+        each if each.mount_point else replace(each, mount_point=labels.get(each.path, DiskLabel()).mount_point)
+        for each in usage.directories
+    )
+    return replace(usage, directories=tuple(directories))

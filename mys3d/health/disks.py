@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.disks.labels import DiskLabel
 from mys3d.health.redundancy import disk_name, staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.states import DiskState, Metadata, State
@@ -103,8 +104,10 @@ UNREADABLE_VOLUMES: Final = Template(
 
 
 def data_of(answer: NodeStatus) -> str:
-    """A directory by which commands find this node."""
-    return next((each.path for each in answer.mirrors.each if each.is_current), "DIR")
+    """A directory by which commands find this node. A mirror on a failed disk may not have noticed that yet."""
+    current = [each for each in answer.mirrors.each if each.is_current]
+    sound = [each for each in current if not (beside := _directory_beside(answer, each)) or not beside.offline]
+    return next((each.path for each in (*sound, *current)), "DIR")
 
 
 # The same problems of another node than the one that is asked. Calls about disks reach only that one.
@@ -135,14 +138,24 @@ def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:
 
 def _states(answer: NodeStatus) -> list[DiskState]:
     directories = answer.disk.directories
-    places = {mirror: _directory_beside(mirror, directories) for mirror in answer.mirrors.each}
+    places = {mirror: _directory_beside(answer, mirror) for mirror in answer.mirrors.each}
     states = [_of_directory(each, [one for one in places if places[one] is each]) for each in directories]
     states += [_of_mirror(mirror) for mirror, directory in places.items() if directory is None]
-    return sorted(states, key=lambda each: each.path)
+    labelled = (_with_label(each, answer.disk_labels.get(each.path, DiskLabel())) for each in states)
+    return sorted(labelled, key=lambda each: each.path)
 
 
-def _directory_beside(mirror: Mirror, directories: tuple[DirectoryUsage, ...]) -> DirectoryUsage | None:
-    """A directory on the disk of this mirror. Where a disk is gone and has no name any more, the paths tell."""
+def _with_label(disk: DiskState, label: DiskLabel) -> DiskState:
+    return msgspec.structs.replace(disk, mount_point=disk.mount_point or label.mount_point, drives=label.drives)
+
+
+def _directory_beside(answer: NodeStatus, mirror: Mirror) -> DirectoryUsage | None:
+    """A directory on the disk of this mirror. Where a disk is gone and has no name any more, the paths tell.
+
+    Linux gives the name of a drive that is gone to the next one, so a failed mirror also needs the same mount point.
+    """
+    point = answer.disk_labels.get(mirror.path, DiskLabel()).mount_point if mirror.trouble else ""
+    directories = [each for each in answer.disk.directories if not point or each.mount_point in ("", point)]
     nested = [each for each in directories if each.path == dirname(mirror.path) or dirname(each.path) == mirror.path]
     same = [each for each in (*nested, *directories) if each.disk and each.disk in mirror.disks[:1]]
     unnamed = [each for each in nested if not each.disk or not any(mirror.disks)]
@@ -165,6 +178,7 @@ def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState
         mount_point=directory.mount_point,
         disk_class=directory.disk_class,
         errors_count=directory.errors_count + directory.damages_count + directory.unreadable_volumes_count,
+        metadata_path="" if mirror is None else mirror.path,
         reason=recognize(directory.offline or (mirror.trouble if mirror is not None else "")),
     )
 
@@ -172,7 +186,8 @@ def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState
 def _of_mirror(mirror: Mirror) -> DiskState:
     state: State = "offline" if mirror.trouble else "ok"
     disk, reason = next(iter(mirror.disks), ""), recognize(mirror.trouble)
-    return DiskState(mirror.path, disk, state, _metadata(mirror), False, reason=reason, disk_class=mirror.disk_class)
+    found = DiskState(mirror.path, disk, state, _metadata(mirror), False, reason=reason, disk_class=mirror.disk_class)
+    return msgspec.structs.replace(found, metadata_path=mirror.path)
 
 
 def _of_witness(disk: DiskState) -> DiskState:

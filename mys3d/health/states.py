@@ -10,6 +10,7 @@ from typing import Literal
 import msgspec
 
 from mys3d import limits
+from mys3d.disks.labels import Drive
 from mys3d.messages import Message, verbatim
 from mys3d.model.copies import CopyState
 from mys3d.model.shards import DirectoryId
@@ -77,6 +78,8 @@ class DiskState(msgspec.Struct, frozen=True):
     shards_count: int = 0  # of erasure-coded blobs; `blobs_count` does not include them
     mount_point: str = ""  # empty: it is not known
     disk_class: str = ""  # "ssd" or "hdd"; empty: it is not known
+    drives: tuple[Drive, ...] = ()  # when it last worked; empty: they are not known
+    metadata_path: str = ""  # the directory that `metadata` is about
 
 
 def mount_name(mount_point: str, directory: str) -> str:

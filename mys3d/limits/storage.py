@@ -433,6 +433,9 @@ disks_shown_seconds: Final = 5.0  # The interval between the progress lines of t
 progress_shown_seconds: Final = 5.0
 disk_path_chars_max: Final = 4096  # The length of the path of a disk: PATH_MAX of Linux.
 disk_link_seconds: Final = 1.0  # The timeout for resolving the symbolic links in the path of a disk that may hang.
+disk_label_again_seconds: Final = 60.0  # The pause after the label of a disk could not be read or saved.
+drive_text_chars_max: Final = 64  # The length of a drive's model or serial number. ATA and NVMe have at most 40.
+drives_named_max: Final = 4  # Drives that a problem names for one disk. Of a larger RAID, it names none.
 # --- Mirrors of the metadata ------------------------------------------------------------------------------------
 # The timeout for a small file, after another disk has written it. Sleeping disks are woken before it begins.
 mirror_files_seconds: Final = 5.0

@@ -58,6 +58,7 @@ CHARTS_FILE: Final = "charts"
 CONVERSION_FILE: Final = "conversion.json"
 FILLING_FILE: Final = "filling.json"
 ALERTS_FILE: Final = "alerts.json"
+LABELS_FILE: Final = "disk-labels.json"
 
 
 class NoteFile:

@@ -113,6 +113,7 @@ from mys3d.node.identity import founding, rejoining
 from mys3d.node.identity.acquaintances import Acquaintances
 from mys3d.node.inbound import Inbound
 from mys3d.node.marking import Marking
+from mys3d.node.mirrors.labelling import Labelling
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.mirrors.placing import Placing
 from mys3d.node.offline.doctor import advice
@@ -199,7 +200,9 @@ class Node:
         self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
-        self.placing = Placing(bare, metadata.keeper, metadata.mirrors, self.audit)
+        self.labelling = Labelling(bare, metadata.keeper)
+        self.placing = Placing(bare, metadata.keeper, metadata.mirrors, self.audit, self.labelling.renew_data_directory)
+        bare = replace(bare, disk_labels=self.labelling.labels)
         self.backups = BackupProcesses(self._directories, self._may_back_up)
         bare = replace(bare, carrier=self.carried, mirrors=self._mirrors, backups=self.backups)
         self.missing = MissingCopies(bare)
@@ -322,6 +325,7 @@ class Node:
             *self.missing.duties,
             self.carried.duty,
             self.placing.duty,
+            self.labelling.duty,
             announcing_late_disks(self.ports, self._configured(), self.begun),
             self.placing.audit.duty,
             DiskCopying(self.ports, self.missing, self.scrub).duty,
@@ -369,6 +373,7 @@ class Node:
         """
         async with aclosing(self.http), trio.open_nursery() as drivers:
             await self.scrub.remember()  # before a peer can ask for it
+            await self.labelling.restore()
             note = NoteFile(self.files, CHARTS_FILE)
             charts = ChartFile(self.history, self.usage.trends, note.load, note.save)
             await charts.restore()

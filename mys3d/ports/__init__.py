@@ -12,6 +12,7 @@ from typing import Final, Protocol, TypeVar
 
 import msgspec
 
+from mys3d.disks.labels import DiskLabel
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
 from mys3d.model.audit import Answer, Question
@@ -552,6 +553,7 @@ class Ports:
     shard_writes: ShardWrites = field(default_factory=ShardWrites)
     coding: CodingStatus = field(default_factory=CodingStatus)
     mirrors: Callable[[], Mirrors] = Mirrors
+    disk_labels: Callable[[DiskUsage], dict[str, DiskLabel]] = lambda _: {}  # as `NodeStatus.disk_labels`
     is_quiet: Callable[[], bool] = bool  # True: outside the maintenance window, and no command was applied lately
     duties: dict[str, Work] = field(default_factory=dict)  # by name
     warnings: Warnings = field(default_factory=Warnings)

@@ -39,6 +39,7 @@ from mys3d.consensus.mirrors.journal import MirroredJournal
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
 from mys3d.disks import devices
+from mys3d.disks.labels import DiskLabel
 from mys3d.disks.local import Host
 from mys3d.disks.threads import Worker
 from mys3d.filesystem.durable import nearest_existing
@@ -154,6 +155,9 @@ class SimulatedHost(Host):
 
     def is_rotational(self, path: Path) -> bool:
         return machine.disk_of(path).is_rotational
+
+    def label_of(self, path: Path) -> DiskLabel:
+        return DiskLabel()
 
     def monotonic(self) -> float:
         return trio.current_time()

@@ -30,7 +30,7 @@ _NAMES: Final = re.compile(
     identity(\.new|\.probe(\.new)?)? | cluster\.key[\w.-]* | tls(/(ca|node|members)[\w.-]*)?
     | (credentials|charts|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
     | (refounding|rejoining|backup-tmp)(/.*)? | audit(/[\w.-]+)?
-    | (alerts|conversion|filling|history|mirrors)\.json(\.new)? | removed(\.new)?
+    | (alerts|conversion|disk-labels|filling|history|mirrors)\.json(\.new)? | removed(\.new)?
     | audit\.(new|moved|\d+)(/.*)? | not-restored\.jsonl | (blobs/)?mirror(/.*)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(
@@ -43,7 +43,9 @@ _NAMES: Final = re.compile(
     re.VERBOSE,
 )
 # What a new node would overwrite or delete without a look, under names that people use too.
-_TAKEN_IN_DATA: Final = re.compile(r"(alerts|conversion|filling|history|node|scrub|settings)\.json|charts|backup-tmp")
+_TAKEN_IN_DATA: Final = re.compile(
+    r"(alerts|conversion|disk-labels|filling|history|node|scrub|settings)\.json|charts|backup-tmp"
+)
 _TAKEN_IN_TLS: Final = re.compile(r"(ca|node)\.(pem|key)|members\.pem")
 _TAKEN_IN_REGISTRY: Final = re.compile(r"former|(checkpoint|incoming|damaged)-\d+")
 _OF_FORMER_NODE: Final = re.compile(r"cluster\.key|begun|(directories|mirrors)\.json|refounding|rejoining")

@@ -92,7 +92,10 @@ def tolerated_in_cluster(survive: int, disks_count: int) -> int:
 class Placing:
     """The duty. It changes nothing before `begin`: until then the registry may lag behind the log."""
 
-    def __init__(self, ports: Ports, keeper: Keeper, mirrors: MirrorSet, audit: AuditLog) -> None:
+    def __init__(
+        self, ports: Ports, keeper: Keeper, mirrors: MirrorSet, audit: AuditLog, on_home_changed: Callable[[], None]
+    ) -> None:
+        self._on_home_changed: Final = on_home_changed
         self._ports: Final = ports
         self.audit: Final = AuditMoving(ports, keeper, audit, self._on_disks_changed)
         self._keeper: Final = keeper
@@ -198,6 +201,7 @@ class Placing:
                 raise Unavailable(Message("metadata_disks.list-unwritable", error=str(error))) from error
             finally:
                 self.duty.wake()
+                self._on_home_changed()
 
     def _rest_seconds(self) -> float:
         is_plain = self._keeper.listed is None and not queries.settings(self._ports.registry.view()).survive
@@ -465,6 +469,8 @@ class Placing:
             self._on_disks_changed()
         else:
             log.info("the metadata is mirrored to another disk", path=str(path))
+        if path == self._home:
+            self._on_home_changed()
 
     async def _give_up(
         self, paths: Sequence[Path], sites: Sequence[Site], directories: Sequence[DirectoryUsage]

@@ -1,0 +1,69 @@
+"""A node remembers the drive of each directory for the time when that is gone."""
+
+from pathlib import Path
+
+import pytest
+
+from mys3d.config import BlobsFolder
+from mys3d.disks import devices
+from mys3d.disks.labels import DiskLabel, Drive
+from mys3d.disks.local import Host
+from mys3d.node.files import LABELS_FILE
+from tests.blobs.machine import take_offline
+from tests.node.box import Box, until
+
+
+@pytest.fixture
+def box(make_box, monkeypatch: pytest.MonkeyPatch) -> Box:
+    """The serial number of each disk is in a file on it, so an empty mount point shows that of the system disk."""
+    made = make_box(3)
+    for disk in made.disks:
+        disk.mkdir()
+        (disk / "serial").write_text(disk.name)
+
+    def label_of(_: Host, path: Path) -> DiskLabel:
+        disk = made.root / path.relative_to(made.root).parts[0]
+        file = disk / "serial"
+        return DiskLabel(str(disk), (Drive("model", file.read_text() if file.exists() else "system"),))
+
+    disk_of = devices.disk_of
+    monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if made.root in path.parents else "system")
+    monkeypatch.setattr(Host, "label_of", label_of)
+    return made
+
+
+def serials(node) -> list[str]:
+    labels = node.ports.disk_labels(node.ports.blobs.usage())
+    return [labels[path].drives[0].serial for path in sorted(labels)]
+
+
+@pytest.mark.parametrize("has_blobs", [True, False])
+async def test_a_disk_that_is_missing_at_the_start_keeps_its_label(box: Box, has_blobs: bool) -> None:
+    blobs = tuple(BlobsFolder(disk / "blobs", None) for disk in box.disks[not has_blobs :])
+    async with box.running(blobs=blobs, cluster={"survive": 1}):
+        await until(lambda: len(list(box.root.rglob(LABELS_FILE))) == 2)
+    box.unplug(1)
+    async with box.running(blobs=blobs) as node:
+        await until(lambda: node.labelling.duty.work.looked_at > 0)
+        assert serials(node) == ["d1", "d2", "d3"]
+
+
+async def test_a_new_disk_at_the_same_path_gets_its_own_label(box: Box) -> None:
+    async with box.running() as node:
+        await until(lambda: len(serials(node)) == 3)
+        path = str(box.disks[2] / "blobs")
+        take_offline(node.ports.blobs.disks, path, "it was pulled")
+        box.unplug(3)
+        assert serials(node) == ["d1", "d2", "d3"]
+        (box.disks[2] / "serial").write_text("new")
+        await node.ports.disks.replace(path, path, insists=True)
+        assert "d3" not in serials(node)
+        await until(lambda: serials(node) == ["d1", "d2", "new"])
+
+
+async def test_a_disk_that_vanishes_while_it_is_read_gets_no_label(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with box.running() as node:
+        await until(lambda: len(serials(node)) == 3)
+        label_of, third = Host.label_of, node.ports.blobs.usage().directories[2]
+        monkeypatch.setattr(Host, "label_of", lambda *given: box.unplug(3) or label_of(*given))
+        assert node.labelling._read(third.path, third.id) is None
