@@ -49,6 +49,10 @@ class Rules:
     start: bool = True  # after a restart nothing goes until G is 2 above that of a barrier taken since
     wants_target: bool = True  # shards in the target of a move are wanted
     wants_base: bool = True  # ... and so are those in its base
+    # A directory that is being removed, whose records go whatever their touches are
+    barrier: bool = True  # its node decides by a state that is no older than the beginning of its question
+    unplanned: bool = True  # ... in which the plan does not name the directory
+    unused: bool = True  # ... and no one has stored or confirmed the record since that beginning
 
 
 @dataclass(frozen=True)
@@ -68,6 +72,7 @@ class World:
     plans: int = 0  # new ones, with any table, or the end of the plan
     restarts: int = 0
     is_full: bool = False  # nodes may be full, and then ask only `base`
+    leaving: Places = NONE  # that may be emptied at any time. A plan may still choose them, as after a cancellation
 
 
 class Registry(NamedTuple):
@@ -84,6 +89,7 @@ class Registry(NamedTuple):
 class Question(NamedTuple):
     view: Registry
     unanswered: Places
+    ignores_touch: bool = False
 
 
 class Place(NamedTuple):
@@ -206,7 +212,7 @@ class Machine:
         ended = state._replace(running=state.running[:position] + state.running[position + 1 :])
         for index in sorted(write.left):
             after = ended._replace(running=(*ended.running, write._replace(left=write.left - {index})))
-            yield f"p{index} stores", _place(after, index, _touched(state.places[index], write.epoch))
+            yield f"p{index} stores", _place(after, index, self._touched(state.places[index], write.epoch))
         if state.writes:
             yield "a write is given up", ended
         end = state.history[-1]
@@ -242,6 +248,7 @@ class Machine:
                 awaited = end.awaited - {index}
                 told = _logged(told, awaited=awaited, base=end.base if awaited else end.target)
             yield f"p{index} reports", told
+        yield from self._emptying_steps(state, index)
         if (question := place.question) is None:
             return
         for other in sorted(question.unanswered):
@@ -249,7 +256,27 @@ class Machine:
                 left = question.unanswered - {other} if self.rules.by_all else NONE
                 told = _place(state, index, place._replace(question=question._replace(unanswered=left)))
                 touch = question.view.epoch if self.rules.confirms_touch else 0
-                yield f"p{other} confirms to p{index}", _place(told, other, _touched(asked, touch))
+                yield f"p{other} confirms to p{index}", _place(told, other, self._touched(asked, touch))
+
+    def _emptying_steps(self, state: State, index: int) -> Iterator[Event]:
+        """The shard of an unnamed blob is moved to a place that nothing counts on, so here it just goes."""
+        place = state.places[index]
+        if index not in self.world.leaving or not place.has:
+            return
+        applied = len(state.history) - 1 if self.rules.barrier else place.applied
+        view = state.history[applied]
+        if self.rules.unplanned and index in view.base | view.target:
+            return
+        if view.form == COPIES and view.phase in (BEGUN, SEALED):
+            return
+        for asked in self._asked(view):
+            after = place._replace(applied=applied, question=Question(view, asked, ignores_touch=True))
+            yield f"p{index} begins to empty", _place(state, index, after)
+
+    def _touched(self, place: Place, epoch: int) -> Place:
+        if self.rules.unused and place.question is not None and place.question.ignores_touch:
+            place = place._replace(question=None)
+        return place._replace(has=True, touch=max(place.touch, epoch))
 
     def _decisions(self, place: Place, view: Registry, index: int) -> Iterator[tuple[str, Place]]:
         """Repairs and checks do not touch here: nothing may depend on that."""
@@ -275,6 +302,8 @@ class Machine:
                     yield f"asks at {view.epoch}", place._replace(question=Question(view, asked))
         if (is_old or not self.rules.untouched) and has_started and self._counts(place.question, view):
             yield "drops", gone
+        if place.question is not None and place.question.ignores_touch and self._counts(place.question, view):
+            yield "empties", gone
 
     def _wanted(self, view: Registry) -> Places:
         homes = self.world.homes
@@ -303,10 +332,6 @@ class Machine:
 
 def _plan(view: Registry) -> tuple[int, Places]:
     return view.number, view.base | view.target
-
-
-def _touched(place: Place, epoch: int) -> Place:
-    return place._replace(has=True, touch=max(place.touch, epoch))
 
 
 def _logged(state: State, **changes: object) -> State:

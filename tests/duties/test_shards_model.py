@@ -22,6 +22,8 @@ NEW_HOME = World(form=SHARDS, homes=(P0, P2), writes=1, bumps=0)
 SHARD_LOST = World(form=SHARDS, tables=(P1 | P2,), strays=P0, lost=P2, writes=1, bumps=0)
 ROW_IS_WRONG = World(form=COPIES, strays=P1, lost=P0, writes=1, deletes=1)
 THERE_AND_BACK = replace(BOTH, writes=2, deletes=1)
+EMPTIED = replace(MOVED, bumps=0, leaving=P1 | P2)
+PLANNED_AGAIN = World(tables=(P2, P1), strays=P1, plans=1, writes=1, bumps=0, leaving=P1)
 
 NEEDED = {
     "epoch_fence": CONVERTED,
@@ -36,9 +38,13 @@ NEEDED = {
     "start": RESTARTED,
     "wants_target": MOVED,
     "wants_base": MOVED,
+    "barrier": PLANNED_AGAIN,
+    "unplanned": PLANNED_AGAIN,
+    "unused": PLANNED_AGAIN,
 }
 CAUTION = [field.name for field in fields(Rules) if field.name not in NEEDED]
 MIDDLE = [RESTARTED, MOVED, REPLACED, CODED_IN_A_MOVE, NEW_HOME, SHARD_LOST, ROW_IS_WRONG, THERE_AND_BACK]
+MIDDLE += [EMPTIED, PLANNED_AGAIN]
 
 
 def assert_sound(world: World, rules: Rules) -> None:
@@ -84,6 +90,9 @@ def test_the_other_rules_are_caution_as_long_as_only_one_is_left_out(rule: str) 
         pytest.param(replace(MOVED, writes=1, deletes=1, bumps=0), id="writes in replaced moves"),
         pytest.param(replace(NEW_HOME, bumps=2), id="a layout change"),
         pytest.param(replace(BOTH, homes=(P0 | P2 | {3},), quorum=2, deletes=1, bumps=0), id="two of three copies"),
+        pytest.param(replace(EMPTIED, bumps=2, restarts=1), id="emptying beside garbage collection, with a restart"),
+        pytest.param(replace(EMPTIED, writes=1, deletes=1), id="emptying with writes and deletions"),
+        pytest.param(replace(PLANNED_AGAIN, form=None, plans=2, writes=2), id="emptying an unnamed blob"),
     ],
 )
 def test_large_worlds_never_lose_a_named_blob(world: World) -> None:
