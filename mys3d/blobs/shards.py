@@ -6,7 +6,7 @@ they run. No call waits for a disk that has not answered for `limits.disk_hung_s
 """
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from typing import Final, TypeVar
 
@@ -44,13 +44,15 @@ class StoreShards:
         self._touches: Final = directories.shard_touches
         self._joiner: Final = Joiner()
         self._busy: Final[dict[_Record, int]] = {}  # how many calls count on each
+        self._watched: Final[dict[object, set[ShardAt]]] = {}
 
     async def put(self, shards: Sequence[Placed], touch: GcEpoch) -> None:
         """A directory that refuses does not keep the others from getting their shards."""
         for _, shard in shards:
             _check(shard)
-        self._directories.note_request(touch)
-        await self._load([ShardAt(shard.digest, shard.number, name) for name, shard in shards])
+        records = [ShardAt(shard.digest, shard.number, name) for name, shard in shards]
+        self._note_request(records, touch)
+        await self._load(records)
         serving = self._serving()
         refusals = [Message("blobs.not-serving", id=name) for name, _ in shards if name not in serving]
         wanted = {(serving[name], shard_key(s.digest, s.number)): s for name, s in shards if name in serving}
@@ -78,7 +80,7 @@ class StoreShards:
         return NewBlob(shard.digest, (shard.data,), len(shard.data), newest, record.SHARD + shard.number, shard.pieces)
 
     async def have(self, shards: Sequence[ShardAt], touch: GcEpoch) -> tuple[bool, ...]:
-        self._directories.note_request(touch)
+        self._note_request(shards, touch)
         await self._load(shards)
         serving = self._serving()
         asked = [_record_at(at, serving) for at in shards]
@@ -186,12 +188,16 @@ class StoreShards:
     def records_of(self, digest: Digest) -> list[StoredShard]:
         return self._records(lambda index: index_ranges.shards_of(index, [digest]))
 
-    def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[StoredShard]:
-        return self._records(lambda index: index_ranges.stored_shards(index, partition, first, last))
+    def stored(
+        self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None
+    ) -> list[StoredShard]:
+        return self._records(lambda index: index_ranges.stored_shards(index, partition, first, last), only)
 
-    def _records(self, rows_of: Callable[[Index], list[tuple[Key, Place]]]) -> list[StoredShard]:
+    def _records(
+        self, rows_of: Callable[[Index], list[tuple[Key, Place]]], only: DirectoryId | None = None
+    ) -> list[StoredShard]:
         found: list[StoredShard] = []
-        for directory in self._directories.each:
+        for directory in (each for each in self._directories.each if only in (None, each.name)):
             try:
                 rows = rows_of(directory.index) if directory.offline is None else []
             except IndexLost:
@@ -220,11 +226,25 @@ class StoreShards:
         place = directory.lookups.row_of(key)
         return max(GcEpoch(0 if place is None else place.touch), self._touches.epoch_of(key + directory.id))
 
+    @contextmanager
+    def watching(self, shards: Sequence[ShardAt]) -> Iterator[Set[ShardAt]]:
+        key = object()
+        self._watched[key] = set(shards)
+        try:
+            yield self._watched[key]
+        finally:
+            del self._watched[key]
+
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
         self._directories.on_shard_losses.append(listener)
 
     def _serving(self) -> dict[DirectoryId, BlobDirectory]:
         return {directory.name: directory for directory in self._directories.each if directory.offline is None}
+
+    def _note_request(self, shards: Sequence[ShardAt], touch: GcEpoch) -> None:
+        self._directories.note_request(touch)
+        for unused in self._watched.values():
+            unused.difference_update(shards)
 
     @contextmanager
     def _reserving(self, records: Sequence[_Record]) -> Iterator[None]:

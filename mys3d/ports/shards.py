@@ -5,7 +5,8 @@ touch a copy of the blob, another shard, or the same shard in another directory.
 """
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol
 
@@ -85,8 +86,12 @@ class Shards(ShardHolder, Protocol):
         """Of one blob, from the indexes."""
         ...
 
-    def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[StoredShard]:
-        """Of one partition, from `first` to `last`, ordered by digest. May be called in any thread."""
+    def stored(
+        self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None
+    ) -> list[StoredShard]:
+        """Of one partition, from `first` to `last`, ordered by digest. May be called in any thread.
+
+        `only`: the directory to look in. None: all."""
         ...
 
     def touched(self, at: ShardAt) -> GcEpoch:
@@ -95,6 +100,10 @@ class Shards(ShardHolder, Protocol):
 
     def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
         """As `Blobs.forget`, for one record."""
+        ...
+
+    def watching(self, shards: Sequence[ShardAt]) -> AbstractContextManager[Set[ShardAt]]:
+        """Yield a set of these records. Each leaves it as soon as a `put` or `have` of it begins."""
         ...
 
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
@@ -136,7 +145,9 @@ class NoShards:
     def records_of(self, digest: Digest) -> list[StoredShard]:
         return []
 
-    def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[StoredShard]:
+    def stored(
+        self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None
+    ) -> list[StoredShard]:
         return []
 
     def touched(self, at: ShardAt) -> GcEpoch:
@@ -144,6 +155,9 @@ class NoShards:
 
     def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
         return False
+
+    def watching(self, shards: Sequence[ShardAt]) -> AbstractContextManager[Set[ShardAt]]:
+        return nullcontext(frozenset())
 
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
         return
@@ -184,6 +198,10 @@ class CodingStatus:
 
     # Kept by the copying between disks.
     awaits_conversion: bool = False  # large blobs are on too few disks here, and stay so until they are coded
+
+    # Kept by the emptying of directories that are being removed, and that the plan no longer names.
+    unconfirmed_count: int = 0  # blobs whose old shards stay, because a wanted place has not confirmed its part
+    emptying_obstacle: str = ""  # why the last pass failed; empty: it did not
 
     # Kept by the planner, on the leader.
     planning_obstacle: str = ""  # why the plan that the hardware calls for cannot be made; empty: it is in force

@@ -4,8 +4,8 @@ It does everything that the port requires except durability. Tests add directori
 `lose` and `fail`.
 """
 
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence, Set
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -60,6 +60,7 @@ class MemoryShards:
         self.directories: Final[dict[DirectoryId, MemoryDirectory]] = {}
         self.touches: Final[dict[ShardAt, GcEpoch]] = {}
         self._newest = GcEpoch(0)
+        self._watched: Final[dict[object, set[ShardAt]]] = {}
         self._on_write: Final = on_write
         self._listeners: Final[list[Callable[[Digest | None], None]]] = []
 
@@ -161,8 +162,11 @@ class MemoryShards:
     def records_of(self, digest: Digest) -> list[StoredShard]:
         return self._records(digest.__eq__)
 
-    def stored(self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[StoredShard]:
-        return self._records(lambda digest: first <= digest <= last and partition_of(digest) == partition)
+    def stored(
+        self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None
+    ) -> list[StoredShard]:
+        found = self._records(lambda digest: first <= digest <= last and partition_of(digest) == partition)
+        return [each for each in found if only in (None, each.at.directory)]
 
     def touched(self, at: ShardAt) -> GcEpoch:
         return self.touches.get(at, GcEpoch(0))
@@ -172,6 +176,15 @@ class MemoryShards:
             return False
         self.lose(at)
         return True
+
+    @contextmanager
+    def watching(self, shards: Sequence[ShardAt]) -> Iterator[Set[ShardAt]]:
+        key = object()
+        self._watched[key] = set(shards)
+        try:
+            yield self._watched[key]
+        finally:
+            del self._watched[key]
 
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
         self._listeners.append(listener)
@@ -202,6 +215,8 @@ class MemoryShards:
         return None
 
     def _touch(self, at: ShardAt, epoch: GcEpoch) -> None:
+        for unused in self._watched.values():
+            unused.discard(at)
         self.touches[at] = max(epoch, self.touches.get(at, epoch))
         self._newest = max(self._newest, epoch)
 

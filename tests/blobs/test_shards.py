@@ -69,6 +69,24 @@ async def test_records_are_listed_by_range_and_tell_their_own_touches(it):
     assert it.blobs.stored(partition ^ 1, name, name) == it.shards.stored(partition ^ 1, name, name) == []
 
 
+async def test_one_directory_is_listed_alone(it):
+    await it.shards.put([(it.a, ONE), (it.b, TWO)], 1)
+    assert [each.at for each in it.shards.stored(partition_of(ONE.digest), only=it.b)] == [at(TWO, it.b)]
+
+
+async def test_a_watched_record_is_unused_until_it_is_stored_or_confirmed_again(it):
+    one, two = at(ONE, it.a), at(TWO, it.a)
+    await it.shards.put([(it.a, ONE), (it.a, TWO)], 1)
+    with it.shards.watching([one, two]) as unused, it.shards.watching([one]) as other:
+        await it.shards.put([(it.b, ONE)], 1)
+        await it.shards.read_whole(ONE.digest, ONE.number)
+        assert unused == {one, two}
+        await it.shards.have([one], 1)
+        assert (unused, other) == ({two}, set())
+        await it.shards.put([(it.a, TWO)], 1)
+        assert not unused
+
+
 async def test_shards_are_held_read_and_listed_apart_from_copies(it):
     written = []
     it.blobs.subscribe_writes(written.append)
