@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import compress
+from typing import Final
 
 import trio
 
@@ -24,6 +25,8 @@ from mys3d.model.names import GcEpoch, NodeId
 from mys3d.ports import GatewayPorts, ObjectPorts
 from mys3d.ports.asking import ask_all, is_within_reach
 from mys3d.registry import coding_plans, queries
+
+ANY_TOUCH: Final = GcEpoch(2**63)  # as the newest touch of what may be dropped: no touch protects it
 
 
 async def held_at(ports: ObjectPorts, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:

@@ -130,6 +130,10 @@ class CodingPlan:
     def nodes(self) -> frozenset[NodeId]:
         return frozenset(place.node for place in self.places)
 
+    @cached_property
+    def directories(self) -> frozenset[DirectoryId]:
+        return frozenset(place.directory for place in self.places)
+
 
 class InShards(msgspec.Struct, frozen=True, array_like=True):
     """Those blobs of a command that were stored as shards, in every slot of a plan, and have no copies."""

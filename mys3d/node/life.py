@@ -58,6 +58,7 @@ from mys3d.duties.erasure.conversion import Conversion
 from mys3d.duties.erasure.planner import ShardPlanning
 from mys3d.duties.events.delivery import Events
 from mys3d.duties.gc.collector import Collector, Epochs
+from mys3d.duties.gc.emptying import Emptying
 from mys3d.duties.gc.reaping import reaping
 from mys3d.duties.gc.reclaim import Reclaimer
 from mys3d.duties.gc.snapshot_sweeping import sweeping
@@ -350,6 +351,7 @@ class Node:
             Comparison(self.ports).duty,
             Epochs(self.ports).duty,
             self.collector.duty,
+            Emptying(self.ports).duty,
             *self.reclaimer.duties,
             rotation(self.ports, self.keys, self.identity.certificate, self._new_authority),
             *self.acquaintances.duties,

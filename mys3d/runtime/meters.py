@@ -159,6 +159,10 @@ class SpaceNeed:
     is_needed: bool = False
     valid_until: float = float("-inf")  # on the clock of trio
 
+    def forget(self) -> None:
+        """Have it found out again, because a disk may be leaving now."""
+        self.valid_until = float("-inf")
+
 
 @dataclass(slots=True)
 class Traffic:

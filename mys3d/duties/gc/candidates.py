@@ -15,7 +15,7 @@ from mys3d import limits
 from mys3d.duties.gc.surplus import Unwanted, Wants, misplaced, wants_of
 from mys3d.model.digest import DIGEST_BYTES, Digest, partition_of
 from mys3d.model.names import Partition
-from mys3d.model.shards import Form
+from mys3d.model.shards import DirectoryId, Form
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.ports.shards import StoredShard
 from mys3d.registry import coding_plans, references
@@ -119,11 +119,13 @@ class Candidates:
 class Search:
     """Compares records here with one snapshot of the registry. It may run in any thread."""
 
-    def __init__(self, ports: Ports, reader: Reader, holds_shards: bool) -> None:
+    def __init__(self, ports: Ports, reader: Reader, holds_shards: bool, directory: DirectoryId | None = None) -> None:
+        """`directory`: `within` reads only the shards in this one. None: all copies and shards."""
         self.wants: Final = wants_of(reader, ports.node)
         self.records_count = 0  # that `within` has read
         self._ports: Final = ports
         self._reader: Final = reader
+        self._directory: Final = directory
         self._has_shards: Final = holds_shards or coding_plans.plan_number(reader) > 0  # damaged ones are not held
 
     def among(self, partition: Partition, digests: Sequence[Digest]) -> list[Unwanted]:
@@ -142,9 +144,10 @@ class Search:
 
     def within(self, partition: Partition, first: Digest, last: Digest) -> list[Unwanted]:
         """In digest order."""
-        copies = {blob.digest: blob.length for blob in self._ports.blobs.stored(partition, first, last)}
+        stored = () if self._directory else self._ports.blobs.stored(partition, first, last)
+        copies = {blob.digest: blob.length for blob in stored}
         shards: dict[Digest, list[StoredShard]] = {}
-        for shard in self._ports.shards.stored(partition, first, last) if self._has_shards else ():
+        for shard in self._ports.shards.stored(partition, first, last, self._directory) if self._has_shards else ():
             shards.setdefault(shard.at.digest, []).append(shard)
         self.records_count += len(copies) + sum(map(len, shards.values()))
         found: list[Unwanted] = []

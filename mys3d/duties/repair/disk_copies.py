@@ -3,10 +3,12 @@
 Invariant: `ports.copies.least_count` is never too high: it falls with each loss, and rises only by a comparison that no
 loss has overtaken. The wanted number rises with the entry that asks for it, and falls only after a barrier. With two
 machines, a surplus copy may be the second one of a write that reached this machine alone: it stays until the other
-machine lacks nothing. What a failed upload has left counts only once it is referenced.
+machine lacks nothing, or confirms that very blob. What a failed upload has left counts only once it is
+referenced.
 Source: docs/decisions/0057-disks-are-failure-domains.md.
 """
 
+import math
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -22,8 +24,10 @@ from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.repair.sweep import Sweep
 from mys3d.duties.tiering import moves_wait
 from mys3d.duties.window import Timing, must_wait
-from mys3d.engine.scheme import present_layout, storing_nodes
+from mys3d.engine.holdings import ANY_TOUCH, homes_holding
+from mys3d.engine.scheme import present_copy_scheme, present_layout, storing_nodes
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, batches
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
@@ -42,7 +46,6 @@ COPIED_BYTES: Final = Counter(
 )
 
 _DECIDING: Final = (BeginLayout, ChangeSettings, DropCodingPlan, InitialiseCluster, ReleaseLayout)
-_ANY_TOUCH: Final = GcEpoch(2**63)
 _COMPLETE: Final = 2**31  # in place of the number of disks of a blob that lacks no copy
 
 
@@ -80,6 +83,8 @@ class DiskCopying:
         self._waiting_for = ""  # before a removal can end
         self._retry_at, self._retry_seconds = NEVER, limits.disk_retry_seconds_min  # on the clock of trio
         self._is_polling = False
+        self._leaving_before = math.inf  # `_leaving_count` at the last retry since the disks have changed
+        self._unshared: Final[set[Partition]] = set()  # with a second copy that the other machine has not confirmed
         self._bytes_most = 0  # that the running round had to copy and move
         self.duty: Final = Duty(ports, "disk-copies", self._look, self._rest_seconds)
         ports.disks.subscribe_suspicions(self._on_suspicion)
@@ -142,8 +147,9 @@ class DiskCopying:
             self._changes_count += 1
             self._unfinished.update(dict.fromkeys(self._unfinished, False))  # or they would keep a leaving disk
             self._swept.clear()
+            self._ports.space_need.forget()
             self._possible_count = self._ports.blobs.usage().copies_count
-            self._retry_seconds, self._obstacle = limits.disk_retry_seconds_min, ""
+            self._retry_seconds, self._obstacle, self._leaving_before = limits.disk_retry_seconds_min, "", math.inf
             self._unblock()
         for each in self._known if partition is None else [partition]:
             known = self._known[each]
@@ -202,6 +208,7 @@ class DiskCopying:
 
     async def _retry(self) -> None:
         """Surplus copies that could not be dropped at once wait for the maintenance window."""
+        self._leaving_before = self._leaving_count()
         drops_wait = await must_wait(self._ports, Timing.FREES_SPACE)
         waiting = [p for p, k in self._known.items() if k.is_untidy and not (k.may_tidy or k.bytes_moving)]
         self._unblock()
@@ -232,8 +239,17 @@ class DiskCopying:
             await self._finish_removals()
         finally:
             self._report()
-        rest = min(limits.disk_retry_rest_factor * (trio.current_time() - began), limits.disk_retry_rest_seconds_max)
-        self._retry_at = max(self._retry_at, trio.current_time() + rest)
+        now = trio.current_time()
+        if not 0 < self._leaving_count() < self._leaving_before:
+            rest = min(limits.disk_retry_rest_factor * (now - began), limits.disk_retry_rest_seconds_max)
+            self._retry_at = max(self._retry_at, now + rest)
+        elif self._retry_at != NEVER:  # a removal that advances does not back off
+            self._retry_seconds = limits.disk_retry_seconds_min
+            self._retry_at = min(self._retry_at, now + self._retry_seconds)
+
+    def _leaving_count(self) -> int:
+        """The blobs in directories that are being removed."""
+        return sum(each.blobs_count for each in self._serving() if each.is_leaving)
 
     def _serving(self) -> list[DirectoryUsage]:
         return [each for each in self._ports.blobs.usage().directories if not each.offline]
@@ -350,8 +366,7 @@ class DiskCopying:
             return bool(run)
         blobs = [each.blob for each in before]
         if disks_count == _COMPLETE:
-            touch_max = await self._touch_max()
-            await self._work(lambda some: disks.tidy(some, touch_max), blobs, limits.disk_move_rest_factor)
+            await self._tidy_blobs(blobs, await self._touch_max())
         else:
             await self._work(disks.copy, blobs, limits.disk_copy_rest_factor)
         after = {each.blob: each for each in await disks.compare_blobs(blobs)}
@@ -412,16 +427,32 @@ class DiskCopying:
         return [partition for partition, known in self._known.items() if known.is_untidy and known.may_tidy]
 
     async def _tidy(self, partitions: Sequence[Partition], touch_max: GcEpoch | None) -> None:
-        async def tidy(blobs: Sequence[BlobRef]) -> None:
-            await self._ports.disks.tidy(blobs, touch_max)
-
-        blobs = [each.blob for each in await self._compare(partitions) if not each.lacking_count]
-        await self._work(tidy, blobs, limits.disk_move_rest_factor)
+        found = [each for each in await self._compare(partitions) if not each.lacking_count]
+        blobs, shared = [each.blob for each in found], set[BlobRef]()
+        self._unshared.difference_update(partitions)
+        if touch_max != ANY_TOUCH and self._leaving_count():
+            doubled = [each.blob for each in found if each.disks_count > self._ports.disks.copies_count]
+            shared = await self._held_elsewhere(doubled)
+            self._unshared.update(partition_of(blob.digest) for blob in doubled if blob not in shared)
+        await self._tidy_blobs([blob for blob in blobs if blob in shared], ANY_TOUCH)
+        await self._tidy_blobs([blob for blob in blobs if blob not in shared], touch_max)
         overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
         if blobs:
             await self._compare(partitions)
         overtaken |= self._stale
         self._postpone([p for p in partitions if self._known[p].is_untidy and p not in overtaken])
+
+    async def _tidy_blobs(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
+        await self._work(lambda some: self._ports.disks.tidy(some, touch_max), blobs, limits.disk_move_rest_factor)
+
+    async def _held_elsewhere(self, blobs: Sequence[BlobRef]) -> set[BlobRef]:
+        """Those that another machine confirms. None of them needs a second copy here, however new it is."""
+        ports, held = self._ports, set[BlobRef]()
+        for batch in batches(blobs, limits.gc_questions_max, limits.disk_copy_bytes_max):
+            epoch = queries.gc_epoch(ports.registry.view())
+            holders = await homes_holding(ports, present_copy_scheme(ports), batch, epoch)
+            held.update(blob for blob in batch if holders[blob] - {ports.node})
+        return held
 
     def _postpone(self, partitions: Collection[Partition]) -> None:
         for partition in partitions:
@@ -459,7 +490,7 @@ class DiskCopying:
         view = self._ports.registry.view()
         layout, epoch = present_layout(self._ports), queries.gc_epoch(view)
         if all(len(table[0]) != 2 for table in (layout.base, layout.target) if table):
-            return _ANY_TOUCH
+            return ANY_TOUCH
         if self._ports.node in (queries.single_writer(view), *(each.node for each in queries.single_copies(view))):
             return None
         for node in sorted(storing_nodes(layout, plan=None) - {self._ports.node}):
@@ -503,18 +534,19 @@ class DiskCopying:
         serving, self._waiting_for = self._serving(), ""
         for leaving in (each for each in serving if each.is_leaving):
             if leaving.blobs_count:
+                self._waiting_for = str(Message("plans.keeps-copies", path=leaving.path)) if self._unshared else ""
                 if not any(known.is_untidy or known.blobs_lacking for known in self._known.values()):
                     for partition in self._known:  # a put has overtaken the comparison
                         self._on_suspicion(partition, 0)
             elif leaving.shards_count:
                 self._is_polling = True
-                self._waiting_for = f"{leaving.path} still holds shards, which stay until they are safe on other disks"
+                self._waiting_for = str(Message("plans.keeps-shards", path=leaving.path))
             elif self._has_mirror(leaving, serving):
                 self._is_polling = True
-                self._waiting_for = f"{leaving.path} is empty, but its disk still holds a mirror of the metadata"
+                self._waiting_for = str(Message("plans.keeps-mirror", path=leaving.path))
             elif self._ports.mirrors().awaits_audit:
                 self._is_polling = True
-                self._waiting_for = f"{leaving.path} is empty, but the audit log is still being moved"
+                self._waiting_for = str(Message("plans.keeps-audit", path=leaving.path))
             elif not await self._ports.disks.finish_removal(leaving.path):
                 self._is_polling = True
 

@@ -153,6 +153,8 @@ class MissingShards:
         if plan is not backlog.plan:
             backlog.follow(plan, totals)
         if backlog.resets_count != resets_count:
+            self._load.forget()
+            self._ports.space_need.forget()
             self._verified.clear()
             self._retries.clear()
         self._verified.intersection_update(backlog.awaited)
