@@ -127,6 +127,7 @@ class DiskList(msgspec.Struct, frozen=True):
     nodes: tuple[NodeDisks, ...]
     survives: Message  # what the cluster survives now, in words
     progress: StorageProgress  # of the node that answers
+    removal: StorageProgress | None = None  # of the nodes that are removing a disk; None: none is
 
 
 @call("disk-list", Right.READ, needs_majority=False)

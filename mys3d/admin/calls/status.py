@@ -6,6 +6,7 @@ ones were reported.
 
 import msgspec
 
+from mys3d.admin.calls.disks import StorageProgress
 from mys3d.admin.calls.imports import ImportState
 from mys3d.admin.calls.schedules import BackupState
 from mys3d.admin.calls.table import Request, Right, call
@@ -113,6 +114,7 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     running_import: ImportState | None = None
     coding: CodingState | None = None  # None: erasure coding is off, and no blob is coded
     window: WindowState | None = None  # None: there is no maintenance window, and none is suggested
+    disk_removal: StorageProgress | None = None  # of the nodes that are removing a disk; None: none is
 
     @property
     def is_assessed(self) -> bool:

@@ -21,6 +21,7 @@ from mys3d.admin.calls import (
 )
 from mys3d.admin.handlers import handles
 from mys3d.admin.monitoring.warnings import cluster_warnings
+from mys3d.admin.topology.plans import removal_progress
 from mys3d.admin.transfer.backup_status import backup_states
 from mys3d.admin.transfer.imports import state_of
 from mys3d.admin.transfer.targets import all_waiting
@@ -86,6 +87,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         running_import=state_of(view, job, reports) if job is not None and job.phase.is_running else None,
         coding=reports.coding,
         window=window_state(reports, now),
+        disk_removal=removal_progress(reports),
     )
 
 

@@ -23,7 +23,15 @@ from mys3d.admin.calls import DiskList, NodeDisks, StoragePlan
 from mys3d.admin.handlers import handles
 from mys3d.admin.topology.capacity import Configured, announce_capacity, capacity_of, layout_for
 from mys3d.admin.topology.mirror_moves import move_to_ssds, slow_mirrors, with_moves
-from mys3d.admin.topology.plans import Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
+from mys3d.admin.topology.plans import (
+    Stored,
+    describe_tolerance,
+    plan_of,
+    progress_of,
+    refusals_about,
+    removal_progress,
+    setup_of,
+)
 from mys3d.admin.topology.replanning import (
     computed,
     has_coding,
@@ -82,7 +90,8 @@ async def list_disks(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Disk
     nodes = (
         NodeDisks(each.name, each.id in reports.answers, disk_states(reports, each.id)) for each in reports.members
     )
-    return DiskList(tuple(nodes), describe_tolerance(tolerance_of(reports)), progress_of(reports, [ports.node]))
+    survives = describe_tolerance(tolerance_of(reports))
+    return DiskList(tuple(nodes), survives, progress_of(reports, [ports.node]), removal_progress(reports))
 
 
 @handles(calls.AddDisks)

@@ -25,12 +25,15 @@ from mys3d.health.reports import Reports
 from mys3d.health.space import capacities_of, excess_on_disks, fitting_bytes, fitting_in_tiers, rooms_of
 from mys3d.health.states import Tolerance
 from mys3d.health.tolerance import planned_tolerance
+from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable
 from mys3d.placement.copies import copies_per_node, replicas_count
 from mys3d.placement.tiers import Headrooms
-from mys3d.ports import DiskUsage, Mirror, NodeStatus
+from mys3d.ports import DirectoryUsage, DiskUsage, Mirror, NodeStatus
+from mys3d.registry import members
 
 
 class Stored(msgspec.Struct, frozen=True):
@@ -302,20 +305,24 @@ def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> StorageProgress:
     )
 
 
+def removal_progress(reports: Reports) -> StorageProgress | None:
+    """What the removal of disks waits for, on any node. None: no disk is being removed."""
+    nodes = [node for node, answer in reports.answers.items() if any(d.is_leaving for d in answer.disk.directories)]
+    return progress_of(reports, sorted(nodes)) if nodes else None
+
+
 def _work(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
     copies = answer.copies
     left_bytes = copies.bytes_lacking + copies.bytes_moving
-    is_leaving = any(each.is_leaving for each in answer.disk.directories)
     if copies.is_checking or copies.wanted_count != reports.disk_copies_count:
         yield Message("plans.comparing", node=name)
     elif copies.awaits_window and not copies.bytes_lacking:
         yield Message("tiering.awaits-window", node=name)
-    elif left_bytes and not copies.is_stuck:
-        yield Message("plans.copying", node=name, bytes=left_bytes)
-    elif (
-        is_leaving and not copies.is_stuck and not _lacks_disks(reports, answer) and not _keeps_shards(reports, answer)
-    ):
-        yield Message("plans.emptying", node=name)
+    elif not copies.is_stuck and (copies.bytes_lacking or not _lacks_majority(reports, answer)):
+        if left_bytes:
+            yield Message("plans.copying", node=name, bytes=left_bytes)
+        elif _emptied(answer) and not _lacks_disks(reports, answer):
+            yield from _emptying(reports, name, answer)
     if _lacks_mirrors(reports, answer) and not _failing_mirrors(answer):
         yield Message("plans.mirroring", node=name)
     elif answer.mirrors.awaits_audit:
@@ -329,7 +336,41 @@ def _work(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
         yield Message("plans.checking", node=name)
 
 
+def _emptying(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
+    """What keeps a disk that has no copies left to move. Nothing, if that does not end by itself."""
+    coding, emptied = answer.coding, _emptied(answer)
+    with_shards = {each.id for each in emptied if each.shards_count}
+    if reports.plan is not None and not reports.plan.directories.isdisjoint(each.id for each in emptied):
+        if not any(coding_blockers(reports)):
+            yield Message("plans.emptying", node=name)
+    elif not with_shards:
+        if not answer.copies.cause.is_a("plans.keeps-copies", "plans.keeps-mirror", "plans.keeps-audit"):
+            yield Message("plans.emptying", node=name)
+        elif not _failing_mirrors(answer) and not (reports.down and _awaits_other_nodes(answer)):
+            yield Message("status.on-node", node=name, cause=answer.copies.cause)
+    elif any(each.id == answer.node and each.level < members.EARLY_EMPTYING for each in reports.members):
+        yield Message("plans.awaits-collection", node=name)
+    elif coding.unconfirmed_count:
+        if not reports.down and not any(coding_blockers(reports)):
+            yield Message("plans.awaits-confirmation", node=name, count=coding.unconfirmed_count)
+    elif not coding.emptying_obstacle:
+        yield Message("plans.verifying", node=name)
+
+
+def _removal_blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
+    for each in answer.disk.directories:
+        if each.is_leaving and each.offline:
+            yield Message("plans.failed-while-leaving", node=name, path=each.path)
+    if _lacks_majority(reports, answer):
+        yield Message("plans.needs-majority", node=name)
+    elif answer.coding.emptying_obstacle:
+        yield Message("status.on-node", node=name, cause=recognize(answer.coding.emptying_obstacle))
+    if _awaits_other_nodes(answer):
+        yield from (Message("plans.node-down", node=reports.named([node])) for node in sorted(reports.down))
+
+
 def _blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
+    yield from _removal_blockers(reports, name, answer)
     if answer.copies.is_stuck:
         yield Message("status.on-node", node=name, cause=answer.copies.cause)
     if _lacks_disks(reports, answer):
@@ -344,11 +385,19 @@ def _blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Messa
         yield Message("plans.cannot-fetch", node=name, count=answer.blobs_missing)
 
 
-def _keeps_shards(reports: Reports, answer: NodeStatus) -> bool:
-    """True when the plan still needs a disk that is being removed, and that does not end by itself."""
-    leaving = {each.id for each in answer.disk.directories if each.is_leaving}
-    is_needed = reports.plan is not None and any(place.directory in leaving for place in reports.plan.places)
-    return is_needed and any(coding_blockers(reports))
+def _emptied(answer: NodeStatus) -> list[DirectoryUsage]:
+    """The directories that work and are being removed."""
+    return [each for each in answer.disk.directories if each.is_leaving and not each.offline]
+
+
+def _awaits_other_nodes(answer: NodeStatus) -> bool:
+    return bool(answer.coding.unconfirmed_count) or answer.copies.cause.is_a("plans.keeps-copies")
+
+
+def _lacks_majority(reports: Reports, answer: NodeStatus) -> bool:
+    """True when that stops a removal: nothing is moved or dropped without a barrier."""
+    holds_data = any(each.blobs_count or each.shards_count for each in _emptied(answer))
+    return holds_data and reports.standstill == Trouble.NO_MAJORITY
 
 
 def _lacks_disks(reports: Reports, answer: NodeStatus) -> bool:
@@ -356,9 +405,11 @@ def _lacks_disks(reports: Reports, answer: NodeStatus) -> bool:
 
 
 def _lacks_mirrors(reports: Reports, answer: NodeStatus) -> bool:
-    """Also while one is being filled. Older software has one."""
+    """Also while one is being filled. Older software has one, and one on a disk that is leaving does not count."""
     each, staying = answer.mirrors.each, staying_disks(answer)
-    current_count = sum(mirror.is_current for mirror in each) or 1
+    leaving = {directory.disk for directory in _emptied(answer)} - staying
+    current = [mirror for mirror in each if mirror.is_current]
+    current_count = sum(leaving.isdisjoint(mirror.disks) for mirror in current) if current else 1
     is_filling = any(not mirror.is_current and not mirror.trouble for mirror in each)
     return is_filling or current_count < min(reports.mirrors_count, len(staying))
 

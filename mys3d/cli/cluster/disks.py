@@ -102,13 +102,15 @@ def list_disks(data: str | None, as_json: bool) -> None:
 
 
 def _below_the_table(answer: DiskList) -> Iterator[str]:
+    from mys3d.cli.cluster.status_table import waiting_lines
+
     for node in answer.nodes:
         if not node.reachable:
             yield f"{node.name} does not answer, so its disks are not known"
         for each in node.disks:
             remark = ". ".join(filter(None, (str(each.reason), str(each.next_step))))
             yield from [f"{node.name} {each.path}: {remark}"] if remark else []
-    yield from (f"in progress: {work}" for work in answer.progress.waits_for)
+    yield from dict.fromkeys(line for each in (answer.progress, answer.removal) if each for line in waiting_lines(each))
     yield f"the cluster survives {answer.survives}"
 
 

@@ -17,6 +17,7 @@ from mys3d.admin.calls import (
     LayoutState,
     NodeDisks,
     NodeState,
+    StorageProgress,
 )
 from mys3d.admin.monitoring.summary import MountedDisk, Summary, summary_of
 from mys3d.cli.backup.lines import summary_line
@@ -76,6 +77,7 @@ def status_view(status: ClusterStatus, *, is_verbose: bool = False) -> Renderabl
     summary_lines = (_headline(status), *_space(status), *_problems(status), rich_text(""))
     tables = (_table(nodes, is_verbose), *_disks(nodes), rich_text(""))
     work = (
+        *_removal(status),
         *_import(status),
         *events,
         _copies(status),
@@ -91,7 +93,8 @@ def _machine_view(status: ClusterStatus, figures: Summary) -> RenderableType:
     used = "still counting" if figures.used_bytes is None else f"{size(figures.used_bytes)} used"
     space = rich_text(f"space: {used}, {size(figures.free_bytes or 0)} free")
     head = (_headline(status), space, _copyable(with_data(_last_backup(status, figures))))
-    work = (*_import(status), *(rich_text(backlog_line(each)) for each in status.events), *_window(status))
+    events = (rich_text(backlog_line(each)) for each in status.events)
+    work = (*_removal(status), *_import(status), *events, *_window(status))
     blank = rich_text("")
     return Group(*head, *_problems(status), blank, _mounted_table(figures.disks), *[blank] * bool(work), *work)
 
@@ -209,6 +212,17 @@ def _problems(status: ClusterStatus) -> list[Text]:
         lines.append(line.append(rich_text(f"{problem.text} {problem.risk}".rstrip())))
         lines.append(_copyable(f"    {with_data(problem.remedy)}"))
     return [rich_text(""), *lines] if lines else []
+
+
+def _removal(status: ClusterStatus) -> list[Text]:
+    lines = waiting_lines(status.disk_removal) if status.disk_removal else ()
+    return [_copyable(with_data(f"disk removal {line}")) for line in lines]
+
+
+def waiting_lines(progress: StorageProgress) -> list[str]:
+    """Return a line for each piece of work, and for each obstacle."""
+    work = [f"in progress: {each}" for each in progress.waits_for]
+    return work + [f"blocked: {each}" for each in progress.obstacles]
 
 
 def _import(status: ClusterStatus) -> list[Text]:

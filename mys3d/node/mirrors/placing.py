@@ -160,7 +160,8 @@ class Placing:
         """
         keeper, current = self._keeper, [path for path in self._current() if path != self._filling]
         causes = keeper.troubles.causes()
-        troubles = dict(causes) if len(current) < self._wanted_count else {}
+        staying_count = sum(not self._is_leaving(path) for path in current) if causes else len(current)
+        troubles = dict(causes) if staying_count < self._wanted_count else {}
         if self._uses_home and (self._is_home_empty or self._home in causes):
             troubles[self._home] = causes.get(self._home, self._why_empty)
         paths = dict.fromkeys([*current, *filter(None, [self._filling]), *troubles])

@@ -246,3 +246,10 @@ def test_a_narrow_terminal_gets_fewer_columns_and_whole_cells(width: int) -> Non
     assert piped.split() == ["NODE", "DISK", "PATH", "STATE", "METADATA", "FREE", "BLOBS", "ERRORS"]
     assert head.split() == ["NODE", "DISK", "PATH", "STATE", "FREE", "ERRORS"]
     assert row.split()[:4] == ["n1", "1", "/mnt/disk1/.mys3d/some/more/blobs", "ok"] and len(row) <= 80
+
+
+@pytest.mark.parametrize("nodes_count", [1, 2])
+def test_what_the_removal_of_a_disk_waits_for_is_shown(nodes_count: int) -> None:
+    removal = {"waits_for": ["n1 empties a disk"], "obstacles": ["n2 does not answer: mys3d status"]}
+    text = shown(nodes=[node("n1"), node("n2")][:nodes_count], disk_removal=removal)
+    assert "disk removal in progress: n1 empties a disk\ndisk removal blocked: n2 does not answer" in text

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from tests.harness.software import TODAY
 from tests.operator.acts import act, is_calm
 from tests.operator.inspection import PATIENCE_SECONDS, comes_true, export, inspect
 from tests.operator.judge import SMALL_BYTES_MAX, Promise, body_of
@@ -48,7 +49,11 @@ def remove_a_disk(world: World) -> None:
     disk = world.dice.choice(_removable(machine))
     successors = [each for each in machine.spares if each.is_ssd == disk.is_ssd][: world.dice.randrange(2)]
     words = ["replace", disk.path, successors[0].path] if successors else ["remove", disk.path]
-    is_done = world.ask("disk", *words, "--yes")
+    code, _ = world.site.ask(machine, "disk", *words, "--yes")
+    is_done, is_released = code == 0, machine.node.software != TODAY  # releases wait for garbage collection
+    world.expect(
+        code in (0, 7, 8) or is_released, f"`mys3d disk {words[0]}`, which neither ends nor names an obstacle,"
+    )
     machine.spares = [each for each in machine.spares if each not in successors]
     machine.disks += successors  # also after a refusal, because the change may have begun
     if is_done:
