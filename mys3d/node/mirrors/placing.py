@@ -464,7 +464,13 @@ class Placing:
             raise
         finally:
             self._filling = None
-        if has_blobs and all(each.offline for each in self._blob_directories(path)):
+        keeper = self._keeper
+        if keeper.place_of(path) in self._mirrors.places and path not in keeper.current and path in keeper.disks:
+            # It was lost after it had been chosen, so the list has not taken it. The next look may be too late to
+            # remove its keys: a disk that fails leaves the list, and is then not written to any more.
+            await self._drop_lost()
+            await self._wipe([path])
+        elif has_blobs and all(each.offline for each in self._blob_directories(path)):
             # A disk that hung has answered again. The mirror's open files would keep it from being unmounted.
             self._filled_too_late.add(path)
             self._on_disks_changed()

@@ -156,6 +156,25 @@ async def test_a_disk_that_is_exchanged_between_two_looks_does_not_count_as_a_fa
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("lost", [0, 1], ids=["data-directory", "other-disk"])
+async def test_a_mirror_that_was_lost_after_its_disk_was_chosen_leaves_no_keys(make_box, monkeypatch, lost: int):
+    """The list does not take that filling, and forgets the disk as soon as it fails."""
+    box = make_box(2)
+    async with box.running() as node:
+        await until(lambda: len(current(node)) == 2)
+        await box.put("kept", LARGE)
+        placing, path = node.placing, box.places[lost]
+        filled = fail_during_next_filling(node, box.disks[lost], monkeypatch)
+        async with placing._looking:
+            await placing._mirrors.drop(node.metadata.keeper.place_of(path), verbatim("it hung"))
+            await placing._fill(path)
+        assert filled.is_set()
+        assert node.metadata.keeper.place_of(path) not in placing._mirrors.places
+        assert not (path / "cluster.key").exists()
+        assert (current(node), await box.get("kept")) == ({box.places[1 - lost]}, LARGE)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("failing", [0, 1], ids=["data-directory", "other-disk"])
 async def test_a_disk_that_fails_while_it_is_filled_keeps_no_mirror(make_box, monkeypatch, failing: int) -> None:
     """As when a disk hangs and then answers again. Open files would keep the operator from unmounting it."""
@@ -164,9 +183,7 @@ async def test_a_disk_that_fails_while_it_is_filled_keeps_no_mirror(make_box, mo
         await until(lambda: len(current(node)) == 2)
         await box.put("kept", LARGE)
         filled = fail_during_next_filling(node, box.disks[failing], monkeypatch)
-        # A filling that begins before the loss is noted never enters the list. That mirror is closed, but not wiped.
-        async with node.placing._looking:
-            await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), verbatim("it hung"))
+        await node.placing._mirrors.drop(node.metadata.keeper.place_of(box.places[failing]), verbatim("it hung"))
         await until(filled.is_set)
         await until(lambda: current(node) == {box.places[1 - failing]})
         await until(lambda: not (box.places[failing] / "cluster.key").exists())
