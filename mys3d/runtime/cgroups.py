@@ -10,10 +10,15 @@ from pathlib import Path
 
 
 def memory_bytes(root: Path = Path("/")) -> int:
-    """The lowest of the machine's memory and the limits of the cgroups."""
+    """The lowest of the machine's memory and the limits of the cgroups.
+
+    Proxmox sets the limit above the cgroup that a container sees. There only lxcfs tells it, in /proc/meminfo.
+    """
     files = [each / name for each in cgroups(root, "") for name in ("memory.max", "memory.high")]
     files += [each / "memory.limit_in_bytes" for each in cgroups(root, "memory")]
     sizes = [int(text) for text in map(text_of, files) if text.strip().isdigit()]
+    rows = map(str.split, text_of(root / "proc/meminfo").splitlines())
+    sizes += [1024 * int(row[1]) for row in rows if row[:1] == ["MemTotal:"]]
     return min([os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), *sizes])
 
 

@@ -26,5 +26,11 @@ def test_the_lowest_limit_of_a_cgroup_or_of_one_above_it_counts(
     assert memory_bytes(tmp_path) == 4096
 
 
+def test_a_limit_that_only_meminfo_shows_counts(tmp_path: Path) -> None:
+    (tmp_path / "proc").mkdir()
+    (tmp_path / "proc/meminfo").write_text("MemTotal:         524288 kB\nMemFree:            1024 kB\n")
+    assert memory_bytes(tmp_path) == 512 * 2**20
+
+
 def test_without_cgroups_it_is_the_memory_of_the_machine(tmp_path: Path) -> None:
     assert memory_bytes(tmp_path) == os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
