@@ -60,4 +60,7 @@ class Machine:
         """Of the cores that this process may run on, since the machine started."""
         names = {f"cpu{number}" for number in os.sched_getaffinity(0)}
         lines = (line.split() for line in text_of(self._root / "proc/stat").splitlines() if line.startswith("cpu"))
-        return sum(int(line[4]) + int(line[5]) for line in lines if line[0] in names) / os.sysconf("SC_CLK_TCK")
+        cores = [line for line in lines if line[0] != "cpu"]
+        if len(cores) > len(names):  # else all are ours: lxcfs lists only the container's, and numbers them from 0
+            cores = [line for line in cores if line[0] in names]
+        return sum(int(line[4]) + int(line[5]) for line in cores) / os.sysconf("SC_CLK_TCK")

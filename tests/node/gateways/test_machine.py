@@ -32,11 +32,23 @@ def test_cgroups_limit_the_gateways_of_four_cores(
     assert Machine(tmp_path).gateways_max() == count
 
 
-def test_only_cores_of_the_affinity_count_as_idle(tmp_path: Path) -> None:
+def test_only_cores_of_the_affinity_count_as_idle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "proc").mkdir()
     own = min(os.sched_getaffinity(0))
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {own})
     (tmp_path / "proc/stat").write_text(f"cpu 1 1 1 900 0\ncpu{own} 1 1 1 150 50\ncpu99999 1 1 1 700 0\nintr 1\n")
     assert Machine(tmp_path).idle_seconds() == 2
+
+
+@pytest.mark.parametrize("listed_count", [4, 2])  # with a quota, lxcfs may list fewer cores than the affinity has
+def test_cores_that_lxcfs_has_renumbered_count_as_idle(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, listed_count: int
+) -> None:
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {1, 7, 10, 14})
+    (tmp_path / "proc").mkdir()
+    cores = "".join(f"cpu{number} 1 1 1 150 50\n" for number in range(listed_count))
+    (tmp_path / "proc/stat").write_text(f"cpu  4 4 4 600 200\n{cores}intr 1\n")
+    assert Machine(tmp_path).idle_seconds() == 2 * listed_count
 
 
 def test_work_shows_as_load() -> None:
