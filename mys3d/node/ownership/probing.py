@@ -137,7 +137,7 @@ def probe(path: Path) -> Directory | None:
         is_inner_mirror=is_inner,
         stamp=stamp,
         has_stamp_file=stamp is not None or exists(stamped / STAMP_FILE),
-        has_stamped_inode=stamp is not None and stamp.inode == stamps.inode_of(stamped),
+        has_stamped_inode=stamp is not None and stamps.has_inode(stamped, stamp.inode),
         history=stamps.read_history(path) or History(lineage=stamp.lineage if stamp else Lineage()),
         roster=_roster_in(path) if node else {},
         registry=_registry_in(path) if node else None,

@@ -14,6 +14,7 @@ import msgspec
 
 from mys3d.blobs.identity import STAMP_FILE
 from mys3d.filesystem.durable import list_matching
+from mys3d.filesystem.uuids import file_system_uuid
 from mys3d.model.lineage import Lineage, Mark
 from mys3d.model.names import NodeId
 from mys3d.node.mirror_lists import finding
@@ -73,7 +74,20 @@ def read_notes(state: Path | None) -> list[Stamp]:
 
 def inode_of(directory: Path) -> str:
     """The file system and inode, which a rename or another mount point keeps and `cp` does not. Raises OSError."""
-    return f"{os.statvfs(directory).f_fsid % 2**64:016x}:{os.stat(directory).st_ino:016x}"
+    return _names_of_inode(directory)[0]
+
+
+def has_inode(directory: Path, inode: str) -> bool:
+    """True if `inode_of` gave this name for the directory, in this release or in 0.13. Raises OSError."""
+    return inode in _names_of_inode(directory)
+
+
+def _names_of_inode(directory: Path) -> list[str]:
+    """XFS and F2FS use the device number as their id, which changes when a disk gets another letter. Their UUID is
+    preferred then. Release 0.13 always wrote the id."""
+    status, fsid = os.stat(directory), os.statvfs(directory).f_fsid % 2**64
+    uuid = file_system_uuid(directory) if fsid == status.st_dev else ""
+    return [f"{name}:{status.st_ino:016x}" for name in (uuid, f"{fsid:016x}") if name]
 
 
 def _read_stamp(path: Path) -> Stamp | None:
