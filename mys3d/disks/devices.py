@@ -25,6 +25,7 @@ _JOINT: Final = "+"  # between the drives of one volume
 _DECLARED: Final = "drive-"  # before a name that the operator gave, so that it never equals one of the kernel
 # Linux names a namespace after its drive: after the subsystem with native multipath, else after the controller.
 _NAMESPACE: Final = re.compile(r"(nvme\d+)n\d+")
+_DOUBTFUL_SSD: Final = re.compile(r"mmcblk\d+|xvd[a-z]+")  # their drivers call every disk non-rotational
 _IN_MEMORY: Final = ("tmpfs-", "ramfs-")
 _SCARCE: Final = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)  # these say nothing about the file
 
@@ -35,7 +36,7 @@ Declared = Sequence[tuple[Path, tuple[str, ...]]]  # paths, each with the operat
 Classes = Sequence[tuple[Path, str]]  # paths, each with the class that the operator gives the disks below it
 
 
-class _Mount(NamedTuple):
+class Mount(NamedTuple):
     """One line of mountinfo."""
 
     parent: str
@@ -44,6 +45,8 @@ class _Mount(NamedTuple):
     point: Path
     kind: str
     source: str
+    options: tuple[str, ...]  # of the file system
+    follows_host: bool  # mounts that are made below its source later appear below it too
 
 
 def disk_of(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> str:
@@ -102,6 +105,17 @@ def has_unknown_drives(disk: str) -> bool:
     """True for a disk that is named only by the device number of its file system, as with FUSE, overlayfs and NFS.
     Declared names are ignored."""
     return any(":" in part and not part.startswith((*_IN_MEMORY, "zfs-", _DECLARED)) for part in disk.split(_JOINT))
+
+
+def is_doubtful_ssd(disk: str) -> bool:
+    """True for SD cards, eMMC and the virtual disks of Xen, which claim not to rotate but need not be SSDs."""
+    return any(map(_DOUBTFUL_SSD.fullmatch, disk.split(_JOINT)))
+
+
+def zfs_pool_of(disk: str) -> str:
+    """Return the name of a disk without declared names if it is one ZFS pool. Empty: it is something else."""
+    parts = [part for part in disk.split(_JOINT) if not part.startswith(_DECLARED)]
+    return parts[0] if len(parts) == 1 and parts[0].startswith("zfs-") else ""
 
 
 def is_declared(disk: str) -> bool:
@@ -182,7 +196,34 @@ def is_private_tmp(point: Path, mounted: Path = MOUNTED) -> bool:
     return bool(roots) and any(part.startswith("systemd-private-") for part in roots[-1].parts)
 
 
-def _file_system_of(path: Path, mounted: Path) -> tuple[str, _Mount | None]:
+def mount_at(real: Path, mounted: Path = MOUNTED) -> Mount | None:
+    """Find the mount that holds a path without links. Only the table of mounts is read, and no disk. Raises OSError."""
+    above = [mount for mount in reversed(_mounts(mounted).values()) if real.is_relative_to(mount.point)]
+    return max(above, key=lambda mount: len(mount.point.parts), default=None)
+
+
+def is_bind_mount(mount: Mount, mounted: Path = MOUNTED) -> bool:
+    """True if it shows a directory from elsewhere, and not a whole file system or subvolume. Raises OSError."""
+    return root_of(mount) != _ROOT and mount.point in _mounted_points(mounted)
+
+
+def root_of(mount: Mount) -> Path:
+    """Return the directory that is mounted, as a path within its file system, or within its subvolume of btrfs."""
+    subvolumes = [_path_in(each.removeprefix("subvol=")) for each in mount.options if each.startswith("subvol=")]
+    return next((_ROOT / mount.root.relative_to(at) for at in subvolumes if mount.root.is_relative_to(at)), mount.root)
+
+
+def drives_of_mount(mount: Mount, system: Path = SYSTEM) -> list[Path]:
+    """Return the directory in sysfs of each drive below a mount. Raises OSError."""
+    return [(system / "class" / "block" / drive).resolve() for drive in _drives_of(mount.device, mount, system)]
+
+
+def write_cache_of(drive: Path) -> str:
+    """Return "write back" if the kernel sends flushes to a drive, else "write through". Raises OSError."""
+    return _text_of(drive / "queue" / "write_cache")
+
+
+def _file_system_of(path: Path, mounted: Path) -> tuple[str, Mount | None]:
     """The device number of a path, and a mount of its file system. Each subvolume of btrfs has a number of its own,
     which mountinfo does not list."""
     existing = nearest_existing(path)
@@ -190,13 +231,11 @@ def _file_system_of(path: Path, mounted: Path) -> tuple[str, _Mount | None]:
     device, mounts = f"{os.major(number)}:{os.minor(number)}", list(_mounts(mounted).values())
     if same := [mount for mount in mounts if mount.device == device]:
         return device, same[-1]
-    real = Path(os.path.realpath(existing))
-    above = [mount for mount in reversed(mounts) if real.is_relative_to(mount.point)]
-    nearest = max(above, key=lambda mount: len(mount.point.parts), default=None)
+    nearest = mount_at(Path(os.path.realpath(existing)), mounted)
     return device, nearest if nearest is not None and nearest.kind == "btrfs" else None
 
 
-def _drives_of(device: str, mount: _Mount | None, system: Path) -> list[str]:
+def _drives_of(device: str, mount: Mount | None, system: Path) -> list[str]:
     """The drives below a file system. Empty: it has none, or they are not known."""
     blocks = [system / "dev" / "block" / device]
     if mount is not None and not os.path.exists(blocks[0]) and mount.source.startswith("/dev/"):  # btrfs, or FUSE
@@ -235,19 +274,22 @@ def _mounted_points(mounted: Path) -> set[Path]:
     return points
 
 
-def _is_onto_itself(mount: _Mount, above: _Mount) -> bool:
+def _is_onto_itself(mount: Mount, above: Mount) -> bool:
     if above.device != mount.device or not mount.point.is_relative_to(above.point):
         return False
     return mount.root == above.root / mount.point.relative_to(above.point)
 
 
-def _mounts(mounted: Path) -> dict[str, _Mount]:
+def _mounts(mounted: Path) -> dict[str, Mount]:
     """By id, in the order in which they were mounted. A dash ends the optional fields."""
-    rows = [(row, row.index("-", 5)) for row in _rows(mounted, 9) if "-" in row[5:-2]]
-    return {
-        row[0]: _Mount(row[1], row[2], _path_in(row[3]), _path_in(row[4]), row[dash + 1], row[dash + 2])
-        for row, dash in rows
-    }
+    return {row[0]: _mount_in(row, row.index("-", 5)) for row in _rows(mounted, 9) if "-" in row[5:-2]}
+
+
+def _mount_in(row: list[str], dash: int) -> Mount:
+    options = tuple(option for field in row[dash + 3 :] for option in field.split(","))
+    follows_host = any(field.startswith(("shared:", "master:")) for field in row[6:dash])
+    root, point = _path_in(row[3]), _path_in(row[4])
+    return Mount(row[1], row[2], root, point, row[dash + 1], row[dash + 2], options, follows_host)
 
 
 def _rows(table: Path, fields_min: int) -> list[list[str]]:
