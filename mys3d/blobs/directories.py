@@ -32,6 +32,7 @@ from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
 from mys3d.disks import devices
 from mys3d.disks.local import LocalDisks
+from mys3d.disks.pools import size_and_free_bytes
 from mys3d.disks.spindles import Spindles
 from mys3d.disks.states import AWAITED, RETRIED, Event, State
 from mys3d.disks.status import Outages
@@ -332,8 +333,7 @@ class BlobDirectories:
         serving = [found[directory] for directory in lineup.serving]
         systems = {each.device: each for each in serving}.values()
         return DiskUsage(
-            sum(each.size_bytes for each in systems),
-            sum(each.free_bytes for each in systems),
+            *size_and_free_bytes(systems),
             sum(each.blobs_count for each in serving),
             disks_count([each for each in serving if each.is_writable]) >= lineup.copies_count,
             (*found.values(), *(self._usage_of_absent(*each) for each in self.absent.causes().items())),

@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from mys3d.disks.pools import separate_spaces
 from mys3d.placement import tiers
 from mys3d.ports import DirectoryUsage, DiskUsage
 
@@ -9,7 +10,7 @@ from mys3d.ports import DirectoryUsage, DiskUsage
 def room_bytes(disk: DiskUsage) -> int:
     """Bytes of blobs that a node can still take, with their copies. Directories on one file system share its space."""
     rooms: Counter[str] = Counter()
-    for each in file_systems(disk):
+    for each in separate_spaces(file_systems(disk)):
         rooms[each.disk or each.path] += each.room_bytes
     allowed = [each.spare_bytes // disk.copies_count for each in disk.directories if each.spare_bytes is not None]
     fitting_bytes = tiers.fitting_bytes(rooms, headrooms_on(disk) if disk.is_tiered else {}, disk.copies_count)

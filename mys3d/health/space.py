@@ -13,6 +13,7 @@ from functools import lru_cache
 import msgspec
 
 from mys3d import limits
+from mys3d.disks.pools import separate_spaces, space_key
 from mys3d.duties.free_space import file_systems, headrooms_on
 from mys3d.health.redundancy import disk_name
 from mys3d.health.reports import Reports
@@ -105,7 +106,7 @@ def _free_for_copies(reports: Reports) -> int:
     partitions, partitions_count = reports.scheme.final_loads(), len(reports.layout.base)
     copies_count = reports.disk_copies_count
     disks = {node: answer.disk for node, answer in reports.answers.items() if partitions[node]}
-    devices = {node: {each.device for each in disk.directories if not each.offline} for node, disk in disks.items()}
+    devices = {node: {space_key(it) for it in disk.directories if not it.offline} for node, disk in disks.items()}
     by_host: dict[str, list[NodeId]] = defaultdict(list)
     for member in reports.members:
         by_host[member.addresses.peers.rpartition(":")[0]].append(member.id)
@@ -171,7 +172,8 @@ def rooms_of(usage: DiskUsage) -> dict[str, int]:
     if not usage.directories:
         return {"": usage.free_bytes}
     rooms: dict[str, int] = defaultdict(int)
-    for each in file_systems(replace(usage, directories=staying)) if (staying := staying_of(usage)) else ():
+    staying = staying_of(usage)
+    for each in separate_spaces(file_systems(replace(usage, directories=staying))) if staying else ():
         rooms[disk_name(each)] += each.room_bytes
     total_bytes = sum(rooms.values())
     allowed_bytes = min([total_bytes, *(max(0, each.spare_bytes) for each in staying if each.spare_bytes is not None)])
