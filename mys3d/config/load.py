@@ -32,6 +32,7 @@ from mys3d.config.values import origin_of_url, read_origin
 from mys3d.config.variables import ENV_FILE, read_variables
 
 T = TypeVar("T")
+_PathTest = Callable[[Path], bool]
 
 _WILDCARDS: Final = ("0.0.0.0", "::")
 _PORT: Final = 9000
@@ -352,9 +353,7 @@ def _secret_files(
     return tuple(sources.directory / file for file in [*files, *([] if key is None else [key])])
 
 
-def _record(
-    found: _Found, sources: Sources, secret_files: tuple[Path, ...], has_open_admin: Callable[[Path], bool]
-) -> NodeConfig:
+def _record(found: _Found, sources: Sources, secret_files: tuple[Path, ...], has_open_admin: _PathTest) -> NodeConfig:
     values, port, bind = found.values, _default(found, "port", _PORT), found.values.get("bind", "0.0.0.0")
     advertise = _default(found, "advertise", sources.host_address if bind in _WILDCARDS else bind)
     data = sources.directory / _default(found, "data", sources.data)
@@ -403,6 +402,7 @@ def _record(
         apply=sources.directory / values["apply"] if "apply" in values else None,
         drives=_by_path(values.get("drives", ()), sources),
         disk_classes=_by_path(values.get("disk_classes", ()), sources),
+        acknowledged=_by_path(values.get("acknowledged", ()), sources),
         direct_writes=values.get("direct_writes", True),
         peers_bulk=values.get("peers_bulk", "records"),
         state=sources.directory / values["state"] if "state" in values else sources.state,
@@ -422,7 +422,7 @@ def _by_path(declared: tuple[tuple[Path, T], ...], sources: Sources) -> tuple[tu
     return tuple((sources.directory / path, value) for path, value in declared)
 
 
-def _admin_host(found: _Found, bind: str, data: Path, has_open_admin: Callable[[Path], bool]) -> str:
+def _admin_host(found: _Found, bind: str, data: Path, has_open_admin: _PathTest) -> str:
     """Loopback, unless it is configured or the directory is older than this default."""
     if "admin_bind" in found.values:
         return str(found.values["admin_bind"])

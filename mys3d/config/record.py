@@ -138,6 +138,7 @@ class NodeConfig:
     peers_bulk: str = "records"  # how blobs travel: in our encrypted records, in "tls", or "plain"
     drives: tuple[tuple[Path, tuple[str, ...]], ...] = ()  # paths, each with the names of the drives below it
     disk_classes: tuple[tuple[Path, str], ...] = ()  # paths, each with "ssd" or "hdd" for the disks below it
+    acknowledged: tuple[tuple[Path, tuple[str, ...]], ...] = ()  # paths, each with kinds of warnings to leave out
     direct_writes: bool = True  # large blobs bypass the page cache, where the file system gains by it
     state: Path | None = None  # where this machine notes which directories hold nodes; None: nowhere
     named: tuple[Path, Path] | None = None  # the configured `data` and `registry_path`, while a mirror stands in

@@ -92,6 +92,15 @@ SETTINGS: Final = (
         'paths with ssd or hdd, such as "/mnt/a=ssd" or "/mnt/pool=hdd", no path twice',
         "the classes that the system reports",
     ),
+    # Warnings about the host that you have dealt with, each for the directories below a path. The kinds are
+    # syncs-unsafe, backup-unsafe and disk-unmounted. See docs/reference/hosts.md.
+    Setting(
+        "acknowledged",
+        "node.acknowledged",
+        values.read_acknowledged,
+        'paths with syncs-unsafe, backup-unsafe or disk-unmounted, such as "/mnt/usb=syncs-unsafe", no path twice',
+        "none",
+    ),
     # Write large blobs with direct I/O on ext4 and XFS. If false, all writes go through the page cache.
     Setting("direct_writes", "node.direct_writes", values.read_bool, _BOOLS, "true"),
     # The directory in which this machine records which directories hold nodes. Keep it on another disk than theirs.

@@ -126,6 +126,14 @@ def read_disk_classes(value: object, strict: bool) -> tuple[tuple[Path, str], ..
     return tuple(classes.items())
 
 
+def read_acknowledged(value: object, strict: bool) -> tuple[tuple[Path, tuple[str, ...]], ...]:
+    """`PATH=KIND`, or `PATH=KIND+KIND`: a list, or one text with commas between them."""
+    entries = read_drives(value, strict)
+    if any(kind not in ("syncs-unsafe", "backup-unsafe", "disk-unmounted") for _, kinds in entries for kind in kinds):
+        raise ValueError("not a warning that can be acknowledged")
+    return entries
+
+
 def _read_folder(text: object) -> tuple[Path, int | None]:
     path, separator, size = read_text(text, True).strip().partition("=")
     if not path.strip():
