@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.disks import devices, labels
+from mys3d.disks.backing import Backing, backing_of
 from mys3d.disks.spindles import Spindles
 
 
@@ -25,6 +26,9 @@ class Host:
     def label_of(self, path: Path) -> labels.DiskLabel:
         return labels.label_of(path)
 
+    def backing_of(self, real: Path) -> Backing:
+        return backing_of(real)
+
     def monotonic(self) -> float:
         return time.monotonic()
 
@@ -38,6 +42,7 @@ class LocalDisks:
     def __init__(self, drives: devices.Declared = (), classes: devices.Classes = (), host: Host = THIS_HOST) -> None:
         self.host: Final = host
         self.spindles: Final = Spindles(lambda folder: self.class_of(folder) != devices.SSD, host.monotonic)
+        self.keeps_doubtful_ssds = False  # True: they count as SSDs, because tiering used them so before an upgrade
         self._drives: Final = drives
         self._classes: Final = classes
 
@@ -53,7 +58,7 @@ class LocalDisks:
     def class_of(self, *paths: Path) -> str:
         """Return SSD or HDD for something that lies on the disks of all these paths.
 
-        Empty: it is not known, as below ZFS, FUSE and network file systems, or a disk does not respond.
+        Empty: it is not known, as for SD cards, Xen, ZFS, FUSE and network file systems, or a disk does not respond.
         """
         return max(map(self._class_of, paths), key=(devices.SSD, "", devices.HDD).index)
 
@@ -65,5 +70,7 @@ class LocalDisks:
                 return devices.HDD
             disk = self.host.disk_of(path)
         except OSError:  # the caller meets this error when it uses the path
+            return ""
+        if devices.is_doubtful_ssd(disk) and not self.keeps_doubtful_ssds:
             return ""
         return "" if devices.has_unknown_drives(disk) or disk.startswith("zfs-") else devices.SSD

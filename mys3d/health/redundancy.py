@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from mys3d.disks import devices
 from mys3d.health.drives import drive_problems
+from mys3d.health.hosts import shares_drive
 from mys3d.health.tolerance import Redundancy, disks_to_destroy
 from mys3d.ports import DirectoryUsage, NodeStatus
 
@@ -44,7 +45,7 @@ def writable_count(answer: NodeStatus, copies_count: int) -> int:
 
 def has_doubtful_drives(answer: NodeStatus) -> bool:
     """True if the failure of one drive may take several disks of the node."""
-    return bool(drive_problems(answer.node, answer.disk, answer.mirrors))
+    return bool(drive_problems(answer.node, answer.disk, answer.mirrors)) or shares_drive(answer.warnings)
 
 
 def redundancy_of(answer: NodeStatus, host: str, copies_count: int, survive: int) -> Redundancy:

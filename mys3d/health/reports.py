@@ -6,7 +6,7 @@ the leader and applies the log in time.
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import combinations
 from typing import Final
@@ -30,6 +30,7 @@ from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
 from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
+from mys3d.model.problems import Problem
 from mys3d.model.shards import CodedTotals, CodingPlan, FailureDomains, Goal
 from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
 from mys3d.ports import NodeStatus, Ports
@@ -66,6 +67,11 @@ class Reports:
 
     def named(self, nodes: Iterable[NodeId]) -> str:
         return ", ".join(sorted(self.names.get(node, node) for node in nodes))
+
+    def with_warnings(self, warnings: Iterable[Problem]) -> "Reports":
+        """Return these reports as if the node that asked had other warnings."""
+        answer = replace(self.answers[self.node], warnings=tuple(warnings))
+        return replace(self, answers={**self.answers, self.node: answer})
 
     @property
     def has_zones(self) -> bool:

@@ -12,6 +12,8 @@ key_in_use_days: Final = 35  # An access key is in use for this long after a req
 key_expired_days: Final = 3  # How long an access key is reported after it has expired.
 key_server_probe_seconds: Final = 60.0  # The interval between probes of the key server.
 key_server_again_seconds: Final = 10.0  # The interval after a probe of the key server has failed.
+host_check_seconds: Final = 60.0  # The interval at which a node checks whether a warning about its host has ended.
+host_check_start_seconds: Final = 2.0  # How long a start waits for the first of these checks.
 
 disk_look_seconds: Final = 60.0  # The interval between two forecasts.
 disk_sample_seconds: Final = 3600  # The interval between two samples of the free space.

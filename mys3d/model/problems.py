@@ -62,6 +62,10 @@ class Kind(enum.StrEnum):
     UNPROTECTED = "unprotected"
     DRIVES_UNKNOWN = "drives-unknown"
     DRIVE_SHARED = "drive-shared"
+    SYNCS_UNSAFE = "syncs-unsafe"
+    BACKUP_UNSAFE = "backup-unsafe"
+    DISK_UNMOUNTED = "disk-unmounted"
+    DISK_CLASS_UNKNOWN = "disk-class-unknown"
     TOO_FEW_DISKS = "too-few-disks"
     DISK_COPIES_MISSING = "disk-copies-missing"
     MIRRORS_MISSING = "mirrors-missing"
@@ -129,6 +133,11 @@ class Problem(msgspec.Struct, frozen=True):
 
     def as_warning(self) -> "Problem":
         return msgspec.structs.replace(self, severity=Severity.WARNING)
+
+    @property
+    def paragraph(self) -> str:
+        """Its three sentences, for a log or a terminal."""
+        return " ".join(filter(None, (self.text, self.risk, self.remedy)))
 
     @property
     def explanation(self) -> Explanation:

@@ -110,6 +110,7 @@ from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
+from mys3d.node.host_checks import HostChecks
 from mys3d.node.identity import founding, rejoining
 from mys3d.node.identity.acquaintances import Acquaintances
 from mys3d.node.inbound import Inbound
@@ -195,15 +196,15 @@ class Node:
         # Ports
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
         bare = replace(bare, shards=blobs.shards, order=blobs.order, downloads=Downloads(buffers=self.buffers))
-        blobs.is_quiet = Quiet(bare)
-        self.network.is_quiet = self._may_ping_less
+        blobs.is_quiet, self.network.is_quiet = Quiet(bare), self._may_ping_less
         bare = replace(bare, is_quiet=blobs.is_quiet)
         self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
         self.labelling = Labelling(bare, metadata.keeper)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors, self.audit, self.labelling.renew_data_directory)
-        bare = replace(bare, disk_labels=self.labelling.labels)
+        self.host_checks = HostChecks(bare, metadata, blobs)
+        bare = replace(bare, disk_labels=self.labelling.labels, predict_warnings=self.host_checks.predict)
         self.backups = BackupProcesses(self._directories, self._may_back_up)
         bare = replace(bare, carrier=self.carried, mirrors=self._mirrors, backups=self.backups)
         self.missing = MissingCopies(bare)
@@ -291,7 +292,8 @@ class Node:
 
     def _advice(self) -> list[str]:
         """For a thread."""
-        return advice(self.metadata.config, trio.from_thread.run_sync(self._directories).in_service)
+        in_service = trio.from_thread.run_sync(self._directories).in_service
+        return [*(each.paragraph for each in self.host_checks.problems), *advice(self.metadata.config, in_service)]
 
     def _warn_of_unused_drives(self, directories: Sequence[Path]) -> None:
         """With a mistyped path, a declaration would silently have no effect."""
@@ -356,6 +358,7 @@ class Node:
             rotation(self.ports, self.keys, self.identity.certificate, self._new_authority),
             *self.acquaintances.duties,
             self.filling.duty,
+            self.host_checks.duty,
             self.expiry,
             self.timekeeping.duty,
             TimeZones(self.ports).duty,
@@ -454,6 +457,7 @@ class Node:
         await self.placing.begin()
         if config.drives or config.disk_classes:
             await trio.to_thread.run_sync(self._warn_of_unused_drives, self._directories().in_service)
+        await self.host_checks.begin()
         await self.marking.begin()
         async with trio.open_nursery() as later:
             later.start_soon(announce_machine, self.ports, config.machine)

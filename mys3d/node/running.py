@@ -35,6 +35,7 @@ from mys3d.node.ownership.probing import await_spin_up
 from mys3d.node.start_attempts import StartAttempts
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
+from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.web import descriptors
 from mys3d.web.certificate import checked_certificate
@@ -153,6 +154,7 @@ async def _lived(
         try:
             await trio.to_thread.run_sync(metadata.open)
             await trio.to_thread.run_sync(founding.settle_in, metadata.config)
+            _keep_disk_classes(metadata)
             async with _blobs_of(metadata) as blobs:
                 node = _wired(metadata, blobs, stop)
                 attempts.is_over = True
@@ -176,6 +178,15 @@ async def _lived(
     except* JournalForgot as forgot:
         amends.append(partial(_renew_journal, _first(forgot), metadata))
     return amends[0] if amends else None
+
+
+def _keep_disk_classes(metadata: Metadata) -> None:
+    """Release 0.13 took SD cards and the disks of Xen for SSDs. A node that it left with tiering on goes on doing so,
+    because another class would move its data."""
+    stamper = metadata.stamper
+    if stamper.keeps_doubtful_ssds is None:
+        stamper.keeps_doubtful_ssds = queries.settings(metadata.mirrors.store.reader()).is_tiered
+    metadata.keeper.local_disks.keeps_doubtful_ssds = stamper.keeps_doubtful_ssds
 
 
 def _blobs_of(metadata: Metadata) -> BlobStore:

@@ -5,7 +5,7 @@ Invariant: code above this page sees only these Protocols; `node.py` alone decid
 waits has a deadline from `limits/` and fails with one of the five error kinds.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Final, Protocol, TypeVar
@@ -25,7 +25,7 @@ from mys3d.model.directories import DirectoryUsage as DirectoryUsage
 from mys3d.model.directories import DiskCopies as DiskCopies
 from mys3d.model.members import PLAIN_JOIN, JoinOptions, Member
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
-from mys3d.model.problems import Warnings
+from mys3d.model.problems import Problem, Warnings
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.model.shards import FoundShard, ShardAt
 from mys3d.placement.chains import ChainHistory
@@ -518,6 +518,10 @@ class NoAudit:
         return Answer()
 
 
+async def _no_warnings(_: Sequence[DirectoryUsage]) -> list[Problem]:
+    return []
+
+
 def _no_publisher() -> Publisher:
     raise Unavailable("no message broker can be reached")
 
@@ -557,6 +561,8 @@ class Ports:
     is_quiet: Callable[[], bool] = bool  # True: outside the maintenance window, and no command was applied lately
     duties: dict[str, Work] = field(default_factory=dict)  # by name
     warnings: Warnings = field(default_factory=Warnings)
+    # The warnings about its host that this node would have with these blob directories.
+    predict_warnings: Callable[[Sequence[DirectoryUsage]], Awaitable[list[Problem]]] = _no_warnings
     watched: dict[str, tuple[int | str, ...]] = field(default_factory=dict)  # see duties/monitoring/registry_warnings
     audit: Audit = field(default_factory=NoAudit)
     http: Http = field(default_factory=NoHttp)

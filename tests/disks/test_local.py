@@ -20,7 +20,16 @@ def test_the_nearest_declaration_adds_to_the_detected_disk(tmp_path: Path) -> No
 
 @pytest.mark.parametrize(
     ("disk", "rotates", "found"),
-    [("sda", True, "hdd"), ("nvme0n1", False, "ssd"), ("zfs-tank", False, ""), ("nfs-0:50", False, "")],
+    [
+        ("sda", True, "hdd"),
+        ("nvme0n1", False, "ssd"),
+        ("zfs-tank", False, ""),
+        ("nfs-0:50", False, ""),
+        ("mmcblk0", False, ""),
+        ("xvdb", False, ""),
+        ("nvme0n1+xvdb", False, ""),
+        ("xvdb", True, "hdd"),
+    ],
 )
 def test_the_class_of_a_disk_is_known_only_if_its_drives_are(monkeypatch, disk: str, rotates: bool, found: str) -> None:
     monkeypatch.setattr("mys3d.disks.devices.disk_of", lambda _: disk)

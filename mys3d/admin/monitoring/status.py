@@ -31,6 +31,7 @@ from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.health.coding_state import node_coding
 from mys3d.health.disks import disk_states
+from mys3d.health.hosts import drops_syncs
 from mys3d.health.import_problems import import_warnings
 from mys3d.health.moving import progress_of
 from mys3d.health.problems import UPGRADE, problems_of, troubles_of
@@ -195,6 +196,7 @@ def sentence_of(reports: Reports, tolerance: Tolerance) -> Message:
         Message("status.blobs-lost", count=unfound_count): unfound_count,
         Message("status.shards-unreadable"): reports.shards.unreadable_count,
         Message("status.single-copies", count=single_count): single_count,
+        Message("hosts.power-cut-loses-writes"): any(drops_syncs(each.warnings) for each in answers.values()),
         Message("status.writes-alone"): len(reports.resources.partners) == 1,
         Message("status.moving-to-nodes"): reports.layout.target,
         Message("status.moving-between-disks"): any(not each.awaits_window for each in moving),

@@ -382,6 +382,7 @@ def _only_copies(reports: Reports, old: DirectoryUsage) -> Iterator[Message]:
 async def _carry_out(
     ports: Ports, reports: Reports, configured: Configured, change: _Change, dry_run: bool
 ) -> StoragePlan:
+    reports = reports.with_warnings(await ports.predict_warnings(_planned(reports, change).directories))
     stored = await stored_now(ports, reports, has_shards=has_coding(reports))
     plan = await computed(partial(_plan, reports, configured, change, stored), has_shards=has_coding(reports))
     if dry_run:

@@ -16,6 +16,7 @@ from mys3d.duties.duty import is_witness
 from mys3d.duties.erasure.planner import places_for_shards
 from mys3d.duties.free_space import headrooms_on
 from mys3d.duties.membership.layouts import nodes_of
+from mys3d.health import hosts
 from mys3d.health.drives import drive_problems
 from mys3d.health.redundancy import disk_name
 from mys3d.health.space import capacities_of, fitting_on, rooms_of, staying_of, usable_for_shards
@@ -31,9 +32,10 @@ from mys3d.registry import queries, single_machine
 
 def greeting(ports: Ports) -> tuple[str, ...]:
     usage, mirrors = ports.blobs.usage(), ports.mirrors()
-    doubts = [f"WARNING: {each.text} {each.risk} {each.remedy}" for each in drive_problems("this node", usage, mirrors)]
+    of_drives, of_host = drive_problems("this node", usage, mirrors), hosts.among(ports.warnings.all())
+    doubts = [f"WARNING: {each.paragraph}" for each in (*of_drives, *of_host)]
     tiers = () if is_witness(ports) else lines_of_tiers(usage)
-    blobs = _of_blobs(ports, are_separate=not doubts)
+    blobs = _of_blobs(ports, are_separate=not of_drives and not hosts.shares_drive(of_host))
     return tuple(map(str, (*blobs, *tiers, *lines_of_mirrors(mirrors, usage), *doubts)))
 
 

@@ -20,6 +20,7 @@ from mys3d.duties.membership.layouts import nodes_of
 from mys3d.errors import Rejected, message_of
 from mys3d.health.coding_progress import coding_blockers, coding_work, shard_bytes_left
 from mys3d.health.drives import may_share_drives
+from mys3d.health.hosts import caveats_of
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.space import capacities_of, excess_on_disks, fitting_bytes, fitting_in_tiers, rooms_of
@@ -71,6 +72,7 @@ class Setup:
     hosts: Mapping[NodeId, str] = field(default_factory=dict)  # nodes at one host may share disks
     coded: Coded | None = None  # None: all blobs have copies, or are converted back to them
     headrooms: Mapping[NodeId, Headrooms] = field(default_factory=dict)  # the SSDs beside hard disks, tiered or not
+    caveats: tuple[Message, ...] = ()  # the warnings about hosts that limit what a plan promises
 
     @property
     def replicas_count(self) -> int:
@@ -185,7 +187,8 @@ def setup_of(reports: Reports) -> Setup:
     }
     has_witness = any(each.is_witness and each.is_staying() for each in reports.members)
     headrooms = {node: headrooms_on(answer.disk) for node, answer in answers.items()}
-    return Setup(machines, reports.settings, has_witness, reports.hosts, _coded(reports), headrooms)
+    caveats = caveats_of(each for answer in answers.values() for each in answer.warnings)
+    return Setup(machines, reports.settings, has_witness, reports.hosts, _coded(reports), headrooms, caveats)
 
 
 def _coded(reports: Reports) -> Coded | None:
@@ -219,7 +222,7 @@ def plan_of(
         tolerance=after.remaining or after.tolerance,
         survives=describe_tolerance(after.remaining or after.tolerance),
         lowers=lowered(before.tolerance, after.tolerance),
-        notes=tuple(notes),
+        notes=(*notes, *after.caveats),
     )
 
 

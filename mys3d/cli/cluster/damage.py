@@ -57,8 +57,8 @@ def doctor(context: click.Context, data: str | None, files_only: bool, as_json: 
     """Look for damage, and compare the registries of all nodes. Exit code 1: something is wrong.
 
     Of a running node it checks the registry and compares it with the others; of a stopped one every file: registry,
-    journal, blobs. It also warns of files that other accounts can read, an old expat and a missing backup; warnings do
-    not change the exit code.
+    journal, blobs. It also warns of disks that syncs do not reach, files that other accounts can read, an old expat and
+    a missing backup; warnings do not change the exit code.
     """
     directory = data_directory(data) if files_only else admin_access(data)
     is_running = isinstance(directory, Profile) or is_dev_directory(directory) or read_node(directory) is not None
@@ -89,7 +89,7 @@ def _advice(access: AdminAccess) -> list[str]:
     except Failure as failure:  # the diagnosis stands without it
         return [f"health and backups were not checked: {failure.message}"]
     summary = summary_of(status)
-    advice = [f"{each.text} {each.risk} {each.remedy}" for each in status.problems if each.kind == Kind.CODING_SLOW]
+    advice = [each.paragraph for each in status.problems if each.kind == Kind.CODING_SLOW]
     if status.health != "healthy":
         advice.append(f"the cluster is {status.health}: `mys3d status` says why")
     if summary.last_backup is None and summary.has_backup_schedule:
@@ -114,12 +114,12 @@ def _read(directory: Path, named_max: int) -> tuple[list[str], list[str]]:
     if not (directory / IDENTITY_NAME).exists():
         raise Failure(f"{directory} belongs to no node", "name the node's directory: --data DIR", Exit.NOT_FOUND)
     from mys3d.node.logs import set_up_logging
-    from mys3d.node.offline.doctor import advice, examine
+    from mys3d.node.offline.doctor import advice, advice_on_host, examine
 
     set_up_logging("warning")  # on standard error, where it does not spoil JSON
     config = config_of({"data": str(directory)})
     with as_failures(Unavailable, OSError):
-        return list(examine(config, named_max)), advice(config)
+        return list(examine(config, named_max)), [*advice_on_host(config), *advice(config)]
 
 
 @click.command()

@@ -29,11 +29,12 @@ from mys3d.errors import Unavailable, Unproven
 from mys3d.filesystem.durable import Unsaved
 from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, Term
+from mys3d.node.host_checks import UsedDirectory, metadata_directories, problems_of_stopped
 from mys3d.node.identity import belongings
 from mys3d.node.identity.founding import JOURNAL_NAME
 from mys3d.node.offline import lacking
 from mys3d.node.offline.lacking import Faults
-from mys3d.node.ownership import objections
+from mys3d.node.ownership import objections, stamps
 from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 from mys3d.registry import invariants, queries
@@ -167,6 +168,14 @@ def _store_against_journal(entries: list[Entry], index: int, term: int) -> Itera
 def advice(config: NodeConfig, in_service: Sequence[Path] = ()) -> list[str]:
     """Warnings about this machine and this process, one sentence each. Waits for the disk."""
     return [*config.warnings, *map(str, belongings.exposed(config, in_service)), *_about_expat(pyexpat.version_info)]
+
+
+def advice_on_host(config: NodeConfig) -> list[str]:
+    """Warnings about what is below the directories of a stopped node. Waits for the disks. Raises OSError."""
+    folders = [UsedDirectory(each.path, holds_blobs=True) for each in belongings.blob_folders(config)]
+    inner_paths = (stamps.read_history(config.data) or stamps.History()).inner_paths
+    problems = problems_of_stopped(config, [*folders, *metadata_directories(config)], inner_paths)
+    return [each.paragraph for each in problems]
 
 
 def _about_expat(found: tuple[int, int, int]) -> list[str]:
