@@ -18,6 +18,7 @@ from mys3d.blobs import identity
 from mys3d.blobs.volume import list_volumes
 from mys3d.config import BlobsFolder
 from mys3d.disks import devices
+from mys3d.disks.backing import backing_of
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import Files, exists, nearest_existing
 from mys3d.messages import Message
@@ -170,6 +171,8 @@ class Roster:
             return None
         if data is not None and _is_wiped(folder, data):
             return None
+        if backing_of(Path(os.path.realpath(folder))).misses_later_mounts:
+            raise Absent(Message("hosts.absent-bind-mount"))
         raise Absent(Message("blobs.absent-empty"))
 
     def remember(self, present: Mapping[Path, bytes], absent: Sequence[Path]) -> None:

@@ -26,6 +26,7 @@ from mys3d.consensus.mirrors.mirror_list import PLANNED, Mirror, MirrorList, Pla
 from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.disks.backing import backing_of
 from mys3d.disks.devices import file_system_number, missing_mount, mount_of
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists, is_directory, nearest_existing, sync_file, sync_folder, write_aside
@@ -231,6 +232,8 @@ def _refuse_empty_mount_point(registry: Path) -> None:
     around = nearest_existing(Path(os.path.realpath(registry)))
     if missing_mount(around) is not None or (mount_of(around) != around and not os.listdir(around)):
         raise Unavailable(Message("metadata_disks.mount-registry", point=around, path=registry))
+    if backing_of(around).misses_later_mounts and not os.access(around, os.W_OK) and not os.listdir(around):
+        raise Unavailable(Message("hosts.registry-bind-mount", point=around, path=registry))
 
 
 def _make_folder(folder: Path, *, parents: bool) -> None:
