@@ -12,6 +12,7 @@ from typing import Final
 
 from mys3d.backup.format import BACKUPS, COPIES, DAMAGED, HEAD, HELD, INDEX, LOCKS, PACKS, ROWS
 from mys3d.disks import devices
+from mys3d.disks.backing import backing_of
 from mys3d.errors import Unavailable
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists, is_directory
@@ -22,8 +23,8 @@ _NAMES: Final = {name.rstrip("/") for name in (HEAD, BACKUPS, INDEX, PACKS, ROWS
 
 def accept(
     directory: Path, own: Iterable[Path], given_up: Iterable[Path] = (), *, allows_root_disk: bool
-) -> tuple[Path, Message | None]:
-    """Check a new destination, and create it. Return its mount point, and a note for the operator or nothing.
+) -> tuple[Path, list[Message]]:
+    """Check a new destination, and create it. Return its mount point, and notes for the operator.
 
     `own`: the directories of the node. `given_up`: those out of service, whose disks may fail or hang.
     Raises Unavailable, OSError.
@@ -38,9 +39,16 @@ def accept(
     if mount == Path("/") and not allows_root_disk:
         raise Unavailable(Message("backups.root-disk", path=directory))
     real.mkdir(mode=0o700, parents=True, exist_ok=True)
-    drives = devices.drives_in(devices.disk_of(real))
+    drives, backing = devices.drives_in(devices.disk_of(real)), backing_of(real)
     is_shared = any(drives & devices.drives_in(devices.disk_of(each)) for each in own)
-    return mount, Message("backups.shared-disk", path=directory) if is_shared else None
+    is_shared |= any(backing.sas_targets & backing_of(each).sas_targets for each in own)
+    is_misplaced = backing.binds_system_disk and not allows_root_disk
+    notes = {
+        Message("backups.shared-disk", path=directory): is_shared,
+        Message("hosts.backup-on-system-disk", path=directory, source=backing.inner_path): is_misplaced,
+        Message("hosts.backup-unsynced", path=directory): backing.drops_syncs,
+    }
+    return mount, [note for note, applies in notes.items() if applies]
 
 
 def check(directory: Path, mount: Path, own: Iterable[Path], given_up: Iterable[Path] = ()) -> None:

@@ -176,17 +176,21 @@ def _scratch(job: Job) -> Iterator[None]:
 
 def _test(job: Job) -> Report:
     """Read, list, write and delete, as a backup does with its lock."""
-    mount, note = "", None
+    mount = ""
+    notes: list[Message] = []
     if not is_bucket(job.schedule.destination):
-        directory, own = Path(job.schedule.destination), map(Path, job.own)
-        point, note = directories.accept(directory, own, map(Path, job.given_up), allows_root_disk=job.allows_root_disk)
+        directory, own, given_up = Path(job.schedule.destination), map(Path, job.own), map(Path, job.given_up)
+        point, notes = directories.accept(directory, own, given_up, allows_root_disk=job.allows_root_disk)
         mount = str(point)
     place = _place(job)
     with taking.working_in(place, _refuse_to_wait) as lock:
         name = lock.name
     if place.get(name) is not None:
-        note = Message("backups.cannot-delete")
-    return Report(Result.SUCCEEDED, str(note or ""), mount=mount)
+        notes.append(Message("backups.cannot-delete"))
+    detail = ""
+    for note in notes:
+        detail = str(Message("hosts.two-notes", first=verbatim(detail), second=note) if detail else note)
+    return Report(Result.SUCCEEDED, detail, mount=mount)
 
 
 def _refuse_to_wait(other: str) -> NoReturn:

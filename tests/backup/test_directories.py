@@ -9,6 +9,7 @@ import pytest
 from mys3d.backup.directories import accept, check, why_denied
 from mys3d.backup.format import HEAD
 from mys3d.disks import devices
+from mys3d.disks.backing import Backing
 from mys3d.errors import Unavailable
 from mys3d.messages.adapter import recognize
 
@@ -27,9 +28,30 @@ def test_the_root_file_system_has_to_be_allowed() -> None:
 
 
 def test_a_disk_that_the_node_uses_is_accepted_with_a_note(tmp_path: Path) -> None:
-    mount, note = accept(tmp_path / "a" / "backup", [tmp_path / "data"], allows_root_disk=True)
+    mount, (note,) = accept(tmp_path / "a" / "backup", [tmp_path / "data"], allows_root_disk=True)
     assert (mount, (tmp_path / "a" / "backup").is_dir()) == (devices.mount_of(tmp_path.resolve()), True)
     assert "a disk that the node uses" in str(note)
+
+
+@pytest.mark.parametrize(
+    ("backing", "allows_root_disk", "notes"),
+    [
+        (Backing(is_mergerfs=True), True, ["hosts.backup-unsynced"]),
+        (Backing(unflushed_drives=("sdb",)), True, ["hosts.backup-unsynced"]),
+        (Backing(is_bind_mount=True, is_on_system_disk=True), False, ["hosts.backup-on-system-disk"]),
+        (Backing(is_bind_mount=True, is_on_system_disk=True), True, []),
+        (Backing(is_bind_mount=True), False, []),
+        (Backing(sas_targets=frozenset({Path("/sys/target0:0:1")})), False, ["backups.shared-disk"]),
+    ],
+)
+def test_a_doubtful_host_is_accepted_with_a_note(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, backing: Backing, allows_root_disk: bool, notes: list[str]
+) -> None:
+    monkeypatch.setattr("mys3d.backup.directories.backing_of", lambda _: backing)
+    monkeypatch.setattr(devices, "mount_of", lambda _: tmp_path)
+    monkeypatch.setattr(devices, "disk_of", lambda path: path.name)
+    _, found = accept(tmp_path / "backup", [tmp_path / "data"], allows_root_disk=allows_root_disk)
+    assert [each.id for each in found] == notes
 
 
 def test_a_run_fails_when_the_directory_is_gone_empty_or_on_another_file_system(tmp_path: Path) -> None:

@@ -25,7 +25,15 @@ from mys3d.backup.places import Place
 from mys3d.backup.repairing import Repair
 from mys3d.cli import admin_client
 from mys3d.cli.access.users import root_key
-from mys3d.cli.backup.destinations import Telling, failing_plainly, place_of, said_removal, say_plan, say_waiting
+from mys3d.cli.backup.destinations import (
+    Telling,
+    failing_plainly,
+    place_of,
+    said_removal,
+    say_plan,
+    say_waiting,
+    warn_of_dropped_syncs,
+)
 from mys3d.cli.backup.listing import backup_list
 from mys3d.cli.backup.prune import prune
 from mys3d.cli.backup.schedule import record_manual, schedule
@@ -94,6 +102,7 @@ def backup(
     source, root = Source(directory), root_key(directory)
     place = place_of(target, source.node.data.stat().st_uid)
     with failing_plainly(), ExitStack() as stack:
+        warn_of_dropped_syncs(target, directory)
         has_intact_marker(place)  # refuses a destination with other files
         going = taking.Going(source, None if dry_run else stack.enter_context(taking.working_in(place, say_waiting)))
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="mys3d-backup-")))

@@ -18,10 +18,13 @@ from mys3d.backup.format import HEAD, BackupDamaged, manifest_file
 from mys3d.backup.manifests import manifests_in
 from mys3d.backup.places import Bucket, BucketAt, Folder, Place, SalvagedFolder
 from mys3d.backup.retention import Removal
+from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import ShowProgress, echo
 from mys3d.cli.times import parse_instant
+from mys3d.disks.backing import backing_of
 from mys3d.errors import Unavailable
+from mys3d.health.hosts import HostDirectory, acknowledged_at, backup_problems
 from mys3d.messages import Message
 from mys3d.messages.units import counted, size
 from mys3d.remote.address import Credentials
@@ -64,6 +67,22 @@ def place_of(text: str, node_owner_id: int = 0) -> Place:
     if "://" not in text:
         return Folder(Path(text).expanduser().absolute(), node_owner_id)
     return Bucket(location_of(text), on_retry=lambda error: echo(f"{error}; trying again", err=True))
+
+
+def warn_of_dropped_syncs(text: str, data: Path) -> None:
+    """Print a warning if syncs do not reach the disk of a destination. For a schedule, `status` has it."""
+    if "://" in text or scheduled() is not None:
+        return
+    path = Path(text).expanduser().absolute()
+    real = Path(os.path.realpath(path))
+    if not (backing := backing_of(real)).drops_syncs:
+        return
+    try:
+        declared = config_of({"data": str(data)}).acknowledged
+    except Failure:  # a backup needs no valid settings
+        declared = ()
+    destination = HostDirectory(path, backing, acknowledged_at(declared, path, real))
+    echo(*(f"warning: {each.paragraph}" for each in backup_problems("this machine", [destination])), err=True)
 
 
 def location_of(url: str) -> Location:
