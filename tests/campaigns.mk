@@ -22,7 +22,7 @@ release-check: ## Run every proof on this commit, or continue doing so; ONLY=tes
 
 campaign-tools: ## Install the programs that the campaigns for root need (root, Debian)
 	apt-get install -y iproute2 iptables e2fsprogs xfsprogs btrfs-progs util-linux fuse3 strace buildah \
-		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio faketime
+		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio faketime mergerfs lxcfs
 
 ##@ Campaigns: nodes and networks fail
 
@@ -110,6 +110,9 @@ disk-full: setup ## Fill and free a disk 20 times (root)
 
 space: setup ## Fill disks of three file systems, delete, and see the space return (root)
 	@$(campaign) tests/system/test_space.py $(ARGS)
+
+hosts: setup ## Run nodes on mergerfs, on XFS that moves and without barriers, and read limits from lxcfs (root)
+	@$(campaign) tests/campaigns/test_hosts.py $(ARGS)
 
 ##@ Campaigns: the work of operators
 
