@@ -436,6 +436,19 @@ disk_link_seconds: Final = 1.0  # The timeout for resolving the symbolic links i
 disk_label_again_seconds: Final = 60.0  # The pause after the label of a disk could not be read or saved.
 drive_text_chars_max: Final = 64  # The length of a drive's model or serial number. ATA and NVMe have at most 40.
 drives_named_max: Final = 4  # Drives that a problem names for one disk. Of a larger RAID, it names none.
+# --- Measuring disks ----------------------------------------------------------------------------------------------
+speed_bytes_max: Final = 256 * MIB  # The scratch file of `doctor --disks`.
+speed_bytes_min: Final = 16 * MIB  # A disk without room for a scratch file of this size is not measured.
+speed_room_divisor: Final = 4  # The scratch file takes at most the room above a node's reserve divided by this.
+speed_piece_bytes: Final = 1 * MIB  # One write or read of the scratch file.
+speed_unsynced_pieces: Final = 4  # Pieces between two syncs, where writes go through the page cache.
+speed_transfer_seconds: Final = 3.0  # The time for writing the scratch file, and again for reading it.
+speed_syncs_max: Final = 100  # Syncs that are timed on each disk.
+speed_syncs_seconds: Final = 1.0  # The time for these syncs.
+speed_deadline_seconds: Final = 60.0  # A disk whose measurement takes longer has hung. It may have to spin up first.
+speed_exit_seconds: Final = 2.0  # The wait for a measuring process that was killed.
+speed_slower_factor: Final = 4  # A disk is reported if its peers are more than this many times as fast.
+rotating_syncs_per_second_max: Final = 300  # The fastest hard disks turn 250 times a second, at 15,000 rpm.
 # --- Mirrors of the metadata ------------------------------------------------------------------------------------
 # The timeout for a small file, after another disk has written it. Sleeping disks are woken before it begins.
 mirror_files_seconds: Final = 5.0

@@ -51,15 +51,27 @@ class _WithVersionId(LostObject, frozen=True):
 @click.command()
 @data_option
 @click.option("--files", "files_only", is_flag=True, help="Check the files of a stopped node. Refused while it runs.")
+@click.option("--disks", is_flag=True, help="Instead, measure speed and syncs of the node's disks, or of each PATH.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object, with every object that lacks a copy.")
+@click.argument("paths", nargs=-1, metavar="[PATH]...")
 @click.pass_context
-def doctor(context: click.Context, data: str | None, files_only: bool, as_json: bool) -> None:
+def doctor(
+    context: click.Context, data: str | None, files_only: bool, disks: bool, as_json: bool, paths: tuple[str, ...]
+) -> None:
     """Look for damage, and compare the registries of all nodes. Exit code 1: something is wrong.
 
     Of a running node it checks the registry and compares it with the others; of a stopped one every file: registry,
     journal, blobs. It also warns of disks that syncs do not reach, files that other accounts can read, an old expat and
     a missing backup; warnings do not change the exit code.
+
+    --disks writes a scratch file of up to 256 MiB for some seconds on each disk, and leaves nothing behind.
     """
+    if (paths and not disks) or (disks and files_only):
+        raise click.UsageError("--disks does not go with --files" if disks else "a PATH needs --disks, or use --data")
+    if disks:
+        from mys3d.cli.cluster.disk_check import check_disks
+
+        context.exit(check_disks(data, paths, as_json))
     directory = data_directory(data) if files_only else admin_access(data)
     is_running = isinstance(directory, Profile) or is_dev_directory(directory) or read_node(directory) is not None
     if files_only and is_running:

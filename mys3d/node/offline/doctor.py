@@ -14,8 +14,10 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import examine as blobs
+from mys3d.blobs.identity import FILE as BLOBS_IDENTITY_NAME
 from mys3d.blobs.identity import is_there
 from mys3d.config import BlobsFolder, NodeConfig
+from mys3d.config.sources import IDENTITY_NAME
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.machine import MACHINE
@@ -35,6 +37,7 @@ from mys3d.node.identity.founding import JOURNAL_NAME
 from mys3d.node.offline import lacking
 from mys3d.node.offline.lacking import Faults
 from mys3d.node.ownership import objections, stamps
+from mys3d.node.ownership.probing import REGISTRY_FILES
 from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 from mys3d.registry import invariants, queries
@@ -83,6 +86,12 @@ def examine(config: NodeConfig, named_max: int = limits.lost_named_max) -> Itera
     finally:
         if store is not None:
             store.close()
+
+
+def marked_directories(config: NodeConfig) -> list[tuple[Path, tuple[str, ...]]]:
+    """List the directories of a node, each with names of which it has one while its disk is mounted."""
+    folders = [(each.path, (BLOBS_IDENTITY_NAME,)) for each in belongings.blob_folders(config)]
+    return [*folders, (config.data, (IDENTITY_NAME,)), (config.registry_path, REGISTRY_FILES)]
 
 
 def _folders(config: NodeConfig, survey: Survey) -> tuple[BlobsFolder, ...]:

@@ -1,0 +1,109 @@
+"""`doctor --disks`: measures the disks of a node, or those of some directories, and prints what that shows.
+
+Invariant: one disk is measured at a time, and each only once, unless it seems to be slow. A disk that a running node
+has taken out of service is left alone.
+"""
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+import click
+from msgspec.structs import asdict, replace
+
+from mys3d.admin import calls
+from mys3d.cli.client import call
+from mys3d.cli.cluster import disk_findings
+from mys3d.cli.configuration import config_of, data_directory
+from mys3d.cli.failure import Exit, Failure, as_failures
+from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, read_node
+from mys3d.cli.output import echo, json_of
+from mys3d.cli.profiles import refuse_profile
+from mys3d.cli.suggestions import with_data
+from mys3d.cli.tables import print_table
+from mys3d.config.minio_server import expanded
+from mys3d.errors import Unavailable
+from mys3d.messages.units import size
+from mys3d.node.offline.disk_speed import Measurement, Outcome, Target, measure
+from mys3d.node.offline.doctor import marked_directories
+
+
+def check_disks(data: str | None, patterns: Sequence[str], as_json: bool) -> Exit:
+    """Measure the directories of `patterns`, or else the disks of the node, and print the result."""
+    with as_failures(Unavailable, OSError):
+        found = _measure_all(*((_named(data, patterns), set()) if patterns else _of_node(data_directory(data))))
+    sentences, warnings = list(disk_findings.sentences(found)), list(disk_findings.warnings(found))
+    if as_json:
+        disks = [{"path": path, **asdict(each)} for path, each in found.items()]
+        echo(
+            json_of({"sentences": sentences, "warnings": warnings, "disks": disks, "unproven": disk_findings.UNPROVEN})
+        )
+    else:
+        print_table([("PATH", "DISK", "CLASS", "WRITE", "READ", "SYNCS"), *(_row(*each) for each in found.items())])
+        echo(*(f"not checked: {each}" for each in disk_findings.UNPROVEN), err=True)
+        echo(*(f"warning: {each}" for each in warnings), err=True)
+        echo(*map(with_data, sentences or ["no problem was found"]))
+    return Exit.FAILED if sentences else Exit.OK
+
+
+def _named(data: str | None, patterns: Sequence[str]) -> list[Target]:
+    if data is not None:
+        raise click.UsageError("name either a node with --data, or directories")
+    refuse_profile(data)
+    try:
+        paths = [os.path.abspath(path) for pattern in patterns for path in expanded(pattern)]
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
+    return [Target(os.fsencode(path)) for path in dict.fromkeys(paths)]
+
+
+def _of_node(directory: Path) -> tuple[list[Target], set[str]]:
+    """Return its directories, and the paths of those that are out of service."""
+    if is_dev_directory(directory):
+        return [Target(os.fsencode(directory))], set()
+    if not (directory / IDENTITY_NAME).exists():
+        hint = "name the node's directory with --data DIR, or the directories to measure: mys3d doctor --disks PATH..."
+        raise Failure(f"{directory} belongs to no node", hint, Exit.NOT_FOUND)
+    config, failed = config_of({"data": str(directory)}), set[str]()
+    if (running := read_node(directory)) is not None:
+        disks = (
+            disk
+            for node in call(directory, calls.ListDisks()).nodes
+            if node.name == running.name
+            for disk in node.disks
+        )
+        failed = {disk.path for disk in disks if disk.state in ("offline", "leaving") and not disk.reason.is_empty}
+    classes = tuple((os.fsencode(path), name) for path, name in config.disk_classes)
+    return [Target(os.fsencode(path), markers, classes) for path, markers in marked_directories(config)], failed
+
+
+def _measure_all(targets: Sequence[Target], failed: set[str]) -> dict[str, Measurement]:
+    by_path, found = {os.fsdecode(target.path): target for target in targets}, dict[str, Measurement]()
+    for path, target in by_path.items():
+        if path in failed:
+            found[path] = Measurement(Outcome.OUT_OF_SERVICE)
+            continue
+        echo(f"measuring {path}", err=True)
+        result = measure(replace(target, known_disks=tuple(each.disk for each in found.values())))
+        if result.outcome is not Outcome.SAME_DISK:
+            found[path] = result
+    for path in [path for path in found if any(disk_findings.slow_actions(found, path))]:
+        echo(f"measuring {path} again, because other work may have slowed it", err=True)
+        found[path] = _better(found[path], measure(by_path[path]))
+    return found
+
+
+def _better(first: Measurement, second: Measurement) -> Measurement:
+    if second.outcome is not Outcome.MEASURED:
+        return second
+    return replace(
+        second,
+        write_bytes_per_second=max(first.write_bytes_per_second, second.write_bytes_per_second),
+        read_bytes_per_second=max(first.read_bytes_per_second, second.read_bytes_per_second),
+    )
+
+
+def _row(path: str, found: Measurement) -> tuple[str, ...]:
+    speeds = (f"{size(each)}/s" for each in (found.write_bytes_per_second, found.read_bytes_per_second))
+    figures = (*speeds, f"{found.syncs_per_second:,.0f}/s") if found.outcome is Outcome.MEASURED else ("-", "-", "-")
+    return path, found.disk or "-", found.disk_class or "-", *figures
