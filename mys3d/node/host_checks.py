@@ -19,7 +19,7 @@ from mys3d.blobs.store import BlobStore
 from mys3d.config import NodeConfig
 from mys3d.disks import devices
 from mys3d.disks.local import LocalDisks
-from mys3d.duties.duty import Duty, own_name
+from mys3d.duties.duty import Duty, on_commands, own_name
 from mys3d.errors import Unavailable
 from mys3d.health import hosts
 from mys3d.health.hosts import HostDirectory
@@ -65,13 +65,15 @@ class HostChecks:
         self._local: Final = metadata.keeper.local_disks
         self._resolved: dict[UsedDirectory, _Resolved] = {}
         self._checked: _Inputs | None = None
+        self._destinations: tuple[tuple[str, str], ...] | None = None  # kept, because a scan of rows can wake a disk
         self._checking: Final = trio.Lock()
         self.problems: list[Problem] = []
-        changes = (ChangeSettings, PutSchedule, RemoveSchedule)
         self.duty: Final = Duty(
-            ports, "host-checks", self.check, limits.host_check_seconds, changes=changes, is_aligned=True
+            ports, "host-checks", self.check, limits.host_check_seconds, changes=(ChangeSettings,), is_aligned=True
         )
         blobs.disks.subscribe(self.duty.wake)
+        on_commands(ports.registry, (PutSchedule, RemoveSchedule), self._forget_destinations)
+        ports.registry.on_replaced(self._forget_destinations)
 
     async def begin(self) -> None:
         """Find the warnings before the node reports that it is ready. The duty repeats a check that fails."""
@@ -89,7 +91,7 @@ class HostChecks:
             self._record(directories)
             for each in problems:
                 if each not in self.problems:
-                    log.warning("host.warning", kind=each.kind, problem=each.paragraph)
+                    log.warning("host.warning", kind=str(each.kind), problem=each.paragraph)
             self._checked, self.problems = inputs, problems
             for kind in hosts.KINDS:
                 self._ports.warnings.replace(kind, (each for each in problems if each.kind == kind))
@@ -103,18 +105,24 @@ class HostChecks:
         directories += [present.get(path, UsedDirectory(path, holds_blobs=True)) for path in paths]
         return (await self._examine(inputs._replace(directories=tuple(directories)), dict(self._resolved)))[1]
 
+    def _forget_destinations(self) -> None:
+        self._destinations = None
+        self.duty.wake()
+
     def _inputs(self) -> _Inputs:
         view, keeper = self._ports.registry.view(), self._metadata.keeper
         serving = [each for each in self._blobs.directories if each.offline is None]
         directories = [UsedDirectory(each.folder, True, each.own_disk) for each in serving]
         if keeper.config.named_data in keeper.current:  # the other mirrors are inside blob directories
             directories += metadata_directories(keeper.config)
-        own = [each for each in schedules.schedules(view) if each.node == self._ports.node]
+        if self._destinations is None:
+            own = (each for each in schedules.schedules(view) if each.node == self._ports.node)
+            self._destinations = tuple((each.destination, each.mount) for each in own)
         is_tiered = queries.settings(view).is_tiered and any(each.is_hard_disk for each in serving)
         return _Inputs(
             own_name(self._ports),
             tuple(directories),
-            tuple((each.destination, each.mount) for each in own),
+            self._destinations,
             is_mirrored=len(keeper.current) > 1,
             tiers_doubtful_ssds=is_tiered and self._local.keeps_doubtful_ssds,
         )

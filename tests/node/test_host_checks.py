@@ -115,6 +115,7 @@ async def test_a_node_without_warnings_leaves_its_host_alone(make_box, below, mo
     box, asked = make_box(1), Counter[str]()
     async with box.running() as node:
         monkeypatch.setattr(Host, "backing_of", lambda *_: asked.update(["backing"]))
+        monkeypatch.setattr("mys3d.node.host_checks.schedules", None)
         await node.host_checks.check()
         assert not asked
 
