@@ -207,6 +207,15 @@ def test_a_first_start_and_a_backup_without_their_disks_warn(server: Server) -> 
     must("rm", "s3")
     server.run(*options, "--env=MYS3D_ACKNOWLEDGED=/mnt/disk3=disk-unmounted")
     server.wait_for(0)
+    must("stop", "s3")
+    must("rm", "s3")
+    disk = server.disks[2]
+    aside = disk.folder.rename(server.mnt / "aside")
+    disk.folder.mkdir()
+    disk.mount()
+    run_tool("cp", "--archive", f"{aside}/.", str(disk.folder))
+    server.run(*options)
+    server.wait_for(0)
 
 
 def test_a_registry_that_is_rebuilt_without_its_disk_warns_until_the_disk_is_back(server: Server) -> None:

@@ -39,6 +39,7 @@ from mys3d.consensus.mirrors.journal import MirroredJournal
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
 from mys3d.disks import devices
+from mys3d.disks.backing import Backing
 from mys3d.disks.labels import DiskLabel
 from mys3d.disks.local import Host
 from mys3d.disks.threads import Worker
@@ -155,6 +156,9 @@ class SimulatedHost(Host):
 
     def is_rotational(self, path: Path) -> bool:
         return machine.disk_of(path).is_rotational
+
+    def backing_of(self, real: Path) -> Backing:
+        return Backing()
 
     def label_of(self, path: Path) -> DiskLabel:
         return DiskLabel()
