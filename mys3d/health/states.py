@@ -88,6 +88,11 @@ def mount_name(mount_point: str, directory: str) -> str:
     return mount_point or (str(path.parent) if path.name == "blobs" else directory)
 
 
+def command_directory(mirror: str) -> str:
+    """Return the shortest `--data` for the node with this mirror. A command finds a node by any of its disks."""
+    return mirror.removesuffix("/blobs/mirror") or mirror
+
+
 GoalName = Literal["shards", "copies", "none"]
 Idle = Literal["", "survive-0", "old-software", "blocked", "planning", "no-saving"]
 

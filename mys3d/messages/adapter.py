@@ -5,9 +5,10 @@ wording, and a text that it does not know is kept as it is.
 LIMIT: a value that contains the words which follow it in the sentence is cut at these words.
 """
 
+import os
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache, lru_cache
 from itertools import islice
 from string import Formatter
@@ -27,6 +28,7 @@ _WHOLE_NUMBERS: Final = ("count", "d")
 # Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
 _HEX: Final = re.compile(r"[0-9a-f]+")
 _FIELD: Final = re.compile(r"[a-z_]+")
+_ERRNO: Final = re.compile(r"\[Errno (\d{1,4})\]")
 _WORD: Final = re.compile(r"\S+")
 _REPR: Final = re.compile(r"""'[^'\\]*'|"[^"\\]*\"""")
 _ELEMENT: Final = re.compile(r"(?:Statement|Condition|(?:Not)?(?:Action|Resource|Principal))\S*")  # of a policy
@@ -121,6 +123,13 @@ def has_wording(text: str, message_id: str) -> bool:
     assert entry is not None, f"{message_id} is not in the catalogue"
     patterns = (each for wording in (*entry.legacy, entry.line) for each in _patterns_of(message_id, wording))
     return any(_split(text, each.literals) is not None for each in patterns)
+
+
+def error_number_in(text: str, numbers: Iterable[int]) -> int | None:
+    """Return the one of these errors of the operating system that a cause quotes. RocksDB quotes only its text."""
+    if found := _ERRNO.search(text):
+        return next((number for number in numbers if number == int(found[1])), None)
+    return next((number for number in numbers if f": {os.strerror(number)}" in text), None)
 
 
 def _recognize(text: str, depth: int, subjects: tuple[str, ...]) -> Message:

@@ -17,6 +17,7 @@ from mys3d.model.problems import Kind, Problem, Severity
 from mys3d.runtime.backoff import backoff_delay
 
 Key = tuple[str, str]  # kind and subject
+NO_PARTS: Final[Mapping[Key, str]] = {}
 _URGENCY: Final = {severity: -place for place, severity in enumerate(Severity)}
 _BLINDING: Final = (Kind.NO_MAJORITY, Kind.NO_LEADER)  # the rows of this node may be old, and most nodes are not heard
 
@@ -35,6 +36,7 @@ class Alert(msgspec.Struct, frozen=True):
     is_resolved: bool = False
     is_sent: bool = False
     flaps_count: int = 0  # how often in a row it came back soon after its end
+    part_of: str = ""  # the disk whose problem people are told of instead; empty: they are told of this one
 
     @property
     def key(self) -> Key:
@@ -97,10 +99,13 @@ class Debouncer:
         silent: Collection[str],
         now: int,
         seconds: float,
+        parts: Mapping[Key, str] = NO_PARTS,
     ) -> list[Alert]:
         """The alerts that a status adds or replaces. `silent`: names of the nodes that did not answer. `seconds`: since
-        the last status."""
+        the last status. `parts`: as `Alert.part_of`."""
         present = {(each := Alert(_shortened(p), p.values.get("node", ""), now)).key: each for p in problems}
+        for key in present.keys() & parts.keys():
+            present[key] = replace(present[key], part_of=plain(parts[key], limits.alert_text_bytes_max))
         is_blind = any(kind in _BLINDING for kind, _ in present)
         open_alerts = {key: alert for key, alert in alerts.items() if not alert.is_resolved}
         unseen = {key for key, alert in open_alerts.items() if is_blind or alert.node in silent}
@@ -149,10 +154,11 @@ def _is_recent(before: Alert, now: int) -> bool:
 def _is_news(alert: Alert, before: Alert) -> bool:
     """It is back, or more urgent, or has been in another state for a while: a certificate has now expired.
 
-    A pause that no one ends looks like a cluster that works, so it is repeated.
+    A problem that outlasts the one that it was a part of is new to people. A pause that no one ends looks like a
+    cluster that works, so it is repeated.
     """
     is_due = alert.changed_at - before.changed_at >= 1000 * limits.alert_reminder_seconds
-    if is_due and alert.problem.kind == Kind.TARGETS_PAUSED:
+    if (is_due and alert.problem.kind == Kind.TARGETS_PAUSED) or (before.part_of and not alert.part_of):
         return True
     is_other = alert.problem.template != before.problem.template and not _is_recent(before, alert.changed_at)
     return before.is_resolved or urgency(alert) > urgency(before) or is_other
@@ -162,4 +168,6 @@ def _successor(alert: Alert, before: Alert) -> Alert:
     flaps_count = before.flaps_count
     if before.is_resolved:
         flaps_count = min(flaps_count + 1, 10) if _is_recent(before, alert.changed_at) else 0
-    return replace(alert, changed_at=max(alert.changed_at, before.changed_at + 1), flaps_count=flaps_count)
+    part_of = alert.part_of if before.part_of or _is_over(before) else ""  # people who were told of it await its end
+    changed_at = max(alert.changed_at, before.changed_at + 1)
+    return replace(alert, changed_at=changed_at, flaps_count=flaps_count, part_of=part_of)

@@ -93,8 +93,10 @@ def message_of(form: Format, sender: Sender, alerts: Sequence[Alert], server: st
     if _count_within(paragraphs, room) < len(alerts):
         paragraphs = [_paragraph(alert, is_whole=False) for alert in alerts]
     told = alerts[: _count_within(paragraphs, room)]
-    text = "\n\n".join([*(paragraphs[: len(told)] or [_TRIAL]), footer])
-    title = f"mys3d {sender.label}: {_summary(told)}"
+    shown = [at for at, alert in enumerate(told) if not alert.part_of]
+    lines = [paragraphs[at] for at in shown] or dict.fromkeys(paragraphs[: len(told)]) or [_TRIAL]
+    text = "\n\n".join([*lines, footer])
+    title = f"mys3d {sender.label}: {_summary([told[at] for at in shown] or told)}"
     worst = next(
         (each for each in Severity if any(a.problem.severity is each and not a.is_resolved for a in told)), None
     )
@@ -110,6 +112,8 @@ def message_of(form: Format, sender: Sender, alerts: Sequence[Alert], server: st
 
 def _paragraph(alert: Alert, *, is_whole: bool) -> str:
     problem = alert.problem
+    if alert.part_of:  # its own sentences are in its record
+        return f"UPDATE: The state of the data on {alert.part_of} has changed."
     if alert.is_resolved:
         return f"RESOLVED: {problem.text}"
     details = (problem.risk, problem.remedy) if is_whole else ()
@@ -125,8 +129,12 @@ def _count_within(paragraphs: Sequence[str], room: int) -> int:
 
 
 def _summary(alerts: Sequence[Alert]) -> str:
-    words = ["resolved" if alert.is_resolved else alert.problem.severity.value for alert in alerts]
+    words = [_word(alert) for alert in alerts]
     return ", ".join(f"{words.count(word)} {word}" for word in dict.fromkeys(words)) or "test"
+
+
+def _word(alert: Alert) -> str:
+    return "updated" if alert.part_of else "resolved" if alert.is_resolved else alert.problem.severity.value
 
 
 def _document(
@@ -161,4 +169,5 @@ def _card(title: str, text: str) -> dict[str, object]:
 def _record(alert: Alert) -> dict[str, object]:
     names = ("kind", "severity", "subject", "text", "risk", "remedy", "since")
     state = {"status": "resolved" if alert.is_resolved else "firing", "changed_at": alert.changed_at}
+    state |= {"part_of": alert.part_of} if alert.part_of else {}
     return state | {name: getattr(alert.problem, name) for name in names}

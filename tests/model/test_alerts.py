@@ -23,11 +23,13 @@ class Sender:
         self.debouncer, self.seconds = Debouncer(), 0
         self.alerts: dict[Key, Alert] = {}
 
-    def see(self, seconds: int, *problems: Problem, silent: Iterable[str] = ()) -> list[str]:
-        sent = []
+    def see(
+        self, seconds: int, *problems: Problem, silent: Iterable[str] = (), parts: Iterable[Problem] = ()
+    ) -> list[str]:
+        sent, disks = [], {(each.kind, each.subject): "/d of n2" for each in parts}
         for _ in range(seconds // 5):
             self.seconds += 5
-            changes = self.debouncer.changes(self.alerts, problems, set(silent), 1000 * self.seconds, 5)
+            changes = self.debouncer.changes(self.alerts, problems, set(silent), 1000 * self.seconds, 5, disks)
             sent += [f"{'-' if each.is_resolved else '+'}{each.problem.kind}" for each in changes]
             self.alerts = merged(self.alerts.values(), [replace(each, is_sent=True) for each in changes])
         return sent
@@ -54,6 +56,16 @@ def test_hours_of_flapping_are_a_few_messages_and_have_an_end(up: int, down: int
     sent = [each for _ in range(6 * 3600 // (up + down)) for each in sender.see(up) + sender.see(down, DOWN)]
     assert 1 <= len(sent) <= most
     assert sender.see(3605) == ["-node-down"]
+
+
+def test_a_part_that_outlasts_its_problem_is_news_and_people_then_hear_of_its_end() -> None:
+    sender = Sender()
+    sender.see(70, DOWN, parts=[DOWN])
+    assert [each.part_of for each in sender.alerts.values()] == ["/d of n2"]
+    assert sender.see(5, DOWN) == ["+node-down"]
+    worse = replace(DOWN, severity=Severity.CRITICAL)
+    assert sender.see(5, worse, parts=[worse]) + sender.see(70) == ["+node-down", "-node-down"]
+    assert [each.part_of for each in sender.alerts.values()] == [""]
 
 
 def test_what_cannot_be_seen_has_not_ended() -> None:

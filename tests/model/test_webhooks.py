@@ -29,6 +29,18 @@ def test_ntfy_gets_plain_text_with_a_priority() -> None:
     assert message_of(Format.NTFY, SENDER, [ENDED]).headers["priority"] == "2"
 
 
+def test_the_parts_of_a_problem_have_records_and_no_text() -> None:
+    part = replace(DOWN, problem=replace(DOWN.problem, kind=Kind.SHARDS_AWAY, text="shards"), part_of="/d of n2")
+    document = json.loads(message_of(Format.JSON, SENDER, [part, DOWN, ENDED]).body)
+    assert (document["title"], document["message"]) == (TITLE, TEXT)
+    assert [(each["kind"], each.get("part_of")) for each in document["alerts"]][:2] == [
+        ("shards-away", "/d of n2"),
+        ("node-down", None),
+    ]
+    alone = json.loads(message_of(Format.JSON, SENDER, [part]).body)
+    assert alone["message"].startswith("UPDATE: The state of the data on /d of n2 has changed.")
+
+
 def test_json_has_a_record_for_each_alert() -> None:
     document = json.loads(message_of(Format.JSON, SENDER, [DOWN, ENDED]).body)
     assert (document["cluster"], document["title"], document["message"]) == ("c0ffee", TITLE, TEXT)

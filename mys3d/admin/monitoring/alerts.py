@@ -8,12 +8,14 @@ import collections
 import math
 from typing import Final
 
+import msgspec
 import trio
 
 from mys3d import errors, limits
 from mys3d.admin import calls
 from mys3d.admin.calls import AlertTest, AlertWebhook
 from mys3d.admin.handlers import handles
+from mys3d.admin.monitoring.plain_problems import plain_problems
 from mys3d.admin.monitoring.status import cluster_status
 from mys3d.admin.transfer.targets import mistake_in_authority
 from mys3d.auth.vault import Vault
@@ -25,7 +27,7 @@ from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.health.states import CodingState, Tolerance
 from mys3d.messages import Message, verbatim
-from mys3d.model.problems import TEMPLATES, Kind, Severity, Template
+from mys3d.model.problems import TEMPLATES, Kind, Problem, Severity, Template
 from mys3d.model.targets import ALERTS, Target, mistake
 from mys3d.model.targets import Kind as TargetKind
 from mys3d.model.webhooks import LABEL, format_of
@@ -148,7 +150,26 @@ async def survey(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Survey:
         status = await cluster_status(ports, missing, scrub)
     except Unavailable as error:
         return Survey([NO_STATUS.problem(name=own_name(ports), why=error)])
-    return Survey(status.problems, {node.name for node in status.nodes if not node.reachable})
+    return survey_of(status)
+
+
+def survey_of(status: calls.ClusterStatus) -> Survey:
+    """Keep all records, as programs expect them, and give people the plain sentences."""
+    problems, parts = [], {}
+    for plain in plain_problems(status):
+        problems.append(plain.record if plain.disk is None else _worded(plain.record, *plain.explanation))
+        for part in plain.parts:
+            if plain.disk is not None and part.severity is Severity.CRITICAL:  # more urgent, and it has its own end
+                text = Message("plain_problems.objects-unreadable", disk=plain.disk)
+                problems.append(_worded(part, text, verbatim(""), plain.explanation.remedy))
+            else:
+                problems.append(part)
+                parts[part.kind, part.subject] = str(plain.disk)
+    return Survey(problems, {node.name for node in status.nodes if not node.reachable}, parts)
+
+
+def _worded(problem: Problem, text: Message, risk: Message, remedy: Message) -> Problem:
+    return msgspec.structs.replace(problem, text=str(text), risk=str(risk), remedy=str(remedy))
 
 
 class ProblemMetrics:

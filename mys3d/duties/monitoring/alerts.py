@@ -8,7 +8,7 @@ Source: docs/decisions/0053.
 """
 
 import math
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 import msgspec
@@ -24,10 +24,11 @@ from mys3d.duties.monitoring import alert_webhook as webhook
 from mys3d.duties.posting import Refused
 from mys3d.errors import Unavailable
 from mys3d.messages import Message, Remedy
-from mys3d.model.alerts import Alert, Debouncer, Key, merged, owed
+from mys3d.model.alerts import NO_PARTS, Alert, Debouncer, Key, merged, owed
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.targets import Target
+from mys3d.model.webhooks import Format
 from mys3d.ports import Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import queries, targets
@@ -57,6 +58,7 @@ class Survey(NamedTuple):
 
     problems: Sequence[Problem]
     silent: Collection[str] = ()  # names of the members that did not answer
+    parts: Mapping[Key, str] = NO_PARTS  # as `Alert.part_of`
 
 
 class Rank(msgspec.Struct, frozen=True, order=True):
@@ -220,7 +222,8 @@ class Alerts:
         seconds, self._looked_at = min(now - self._looked_at, limits.alert_takeover_seconds), now
         self._debouncer = self._debouncer or Debouncer()
         problems = (each for each in survey.problems if each.kind != Kind.WEBHOOK_FAILS)
-        self._merge(self._debouncer.changes(self._alerts, problems, survey.silent, self._ports.clock.now(), seconds))
+        instant = self._ports.clock.now()
+        self._merge(self._debouncer.changes(self._alerts, problems, survey.silent, instant, seconds, survey.parts))
 
     def _merge(self, alerts: Collection[Alert]) -> None:
         if alerts:
@@ -228,8 +231,10 @@ class Alerts:
             self._digest = _digest_of(self._alerts.values())
 
     async def _send(self, target: Target) -> None:
+        if webhook.format_in(target) is not Format.JSON:  # only programs get the parts of a problem
+            self._merge([replace(alert, is_sent=True) for alert in owed(self._alerts) if alert.part_of])
         ports, alerts = self._ports, owed(self._alerts)
-        if not alerts:  # another node had sent them
+        if not alerts:  # they were parts, or another node had sent them
             return
         message = webhook.message_for(ports, target, alerts)
         try:

@@ -33,6 +33,7 @@ class Site:
         self.grid, self._nursery = grid, nursery
         self.problems: list[Problem] = []
         self.answer: Callable[[int], HttpAnswer | None] = lambda _: HttpAnswer(200)  # by node; None: there is none
+        self.parts: dict[tuple[str, str], str] = {}
         self.attempts: list[float] = []
         self._got: list[str] = []
         self.papers, self.scopes = [Paper() for _ in grid.nodes], [trio.CancelScope() for _ in grid.nodes]
@@ -56,7 +57,7 @@ class Site:
         ports, node, paper = self.ports[number], self.grid[number], self.papers[number]
 
         async def survey() -> Survey:
-            return Survey(self.problems if ports.registry.status().leader else [OUTAGE])
+            return Survey(self.problems if ports.registry.status().leader else [OUTAGE], (), self.parts)
 
         async def run(scope: trio.CancelScope) -> None:
             with scope:
@@ -95,6 +96,16 @@ async def site(make_grid: Any, nursery: trio.Nursery) -> Site:
         grid.network.detach(grid.ids[number])
         made.start(number)
     return made
+
+
+@pytest.mark.slow
+async def test_a_part_of_a_problem_is_sent_to_programs_and_not_to_people(autojump_clock: Any, site: Site) -> None:
+    site.problems, site.parts = [DOWN], {(DOWN.kind, DOWN.subject): "/d of n2"}
+    assert await site.after(100) == ["n1 firing node-down"]
+    await admin.set_webhook(site.ports[0], VAULT, calls.SetAlerts("https://hooks.slack.com/hush"))
+    site.attempts.clear()
+    await site.after(100)
+    assert site.attempts == []
 
 
 @pytest.mark.slow

@@ -1,0 +1,264 @@
+"""Words the problems of a status for people: one for each disk that has failed, with the disk's name and one next step.
+
+Invariant: the records of the status stay as they are, for programs and metrics. Each of them is in exactly one plain
+problem, which is as severe as the worst one in it. Like `summary`, this needs only the status, also of an older node.
+Source: docs/decisions/0141-one-failure-is-one-problem.md.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import PurePath
+from typing import Final
+
+from mys3d import limits
+from mys3d.admin.calls import ClusterStatus, NodeState
+from mys3d.admin.monitoring.disk_failures import Failure, failure_of
+from mys3d.config.sources import BESIDE_MINIO
+from mys3d.disks.labels import Drive, harmless
+from mys3d.health.states import DiskState, command_directory, mount_name
+from mys3d.messages import Message, verbatim
+from mys3d.model.problems import Explanation, Kind, Problem, Severity
+
+# Names of templates. These follow from a failed disk of their node, and need no step of their own.
+_OF_METADATA: Final = frozenset({"mirrors-coming", "mirrors-blocked"})
+_RESTORING: Final = frozenset({"shards-rebuilding", "shards-coming", "disk-copies-coming", "copies-coming"})
+_BLOCKED: Final = frozenset({"shards-blocked", "shards-blocked-full", "disk-copies-blocked", "copies-blocked"})
+_WAITING: Final = frozenset(
+    {"shards-away-disk", "shards-away-disk-no-plan", "shards-unchecked", "copies-unchecked", "disks-unchecked"}
+)
+# These follow from a failed disk of any node, unless a node is down too.
+_OF_CLUSTER: Final = frozenset(
+    {"shards-unreadable", "shard-moves-blocked", "conversion-blocked", "survive-unmet", "survive-unmet-moving"}
+)
+_STEPS: Final = {
+    Failure.MISSING: "plain_problems.mount",
+    Failure.BEHIND_BIND_MOUNT: "plain_problems.mount-on-host",
+    Failure.FOREIGN: "plain_problems.mount-own",
+    Failure.NO_SPACE: "plain_problems.free-space",
+    Failure.DENIED: "plain_problems.grant-access",
+    Failure.REOPENING: "plain_problems.wait",
+    Failure.UNKNOWN: "plain_problems.look-up",
+}
+# The text and the risk of other problems of one directory. Empty: the risk of the record is plain already.
+_REWORDED: Final = {
+    "disk-full": ("plain_problems.full", "plain_problems.full-risk"),
+    "disk-full-of-few": ("plain_problems.full", "plain_problems.full-risk"),
+    "at-capacity": ("plain_problems.at-capacity", "plain_problems.full-risk"),
+    "at-capacity-of-few": ("plain_problems.at-capacity", "plain_problems.full-risk"),
+    "disk-filling": ("plain_problems.filling", ""),
+    "disk-damages": ("plain_problems.damages", ""),
+    "unreadable-volumes": ("plain_problems.unreadable-files", "plain_problems.unreadable-files-risk"),
+}
+_CLAUSES: Final = {
+    "status.shards-missing": "plain_problems.data-missing",
+    "status.shards-unreadable": "plain_problems.data-unreadable",
+    "status.rebalancing": "plain_problems.data-moving",
+    "troubles.shards-checking": "plain_problems.data-unchecked",
+}
+_NEEDING: Final = ("status.clauses", "status.shards-need-disks", "status.shards-need-nodes")  # they contain clauses
+
+
+@dataclass(frozen=True, slots=True)
+class PlainProblem:
+    record: Problem  # its kind and subject identify it
+    explanation: Explanation
+    parts: tuple[Problem, ...] = ()  # further records that it stands for
+    disk: Message | None = None  # the name of the disk that it is about
+
+    @property
+    def severity(self) -> Severity:
+        return min((each.severity for each in (self.record, *self.parts)), key=list(Severity).index)
+
+
+@dataclass(frozen=True, slots=True)
+class _FailedDisk:
+    node: NodeState
+    directories: Sequence[DiskState]
+    records: Sequence[Problem]  # one for each of these
+
+    @property
+    def is_offline(self) -> bool:
+        """False: only its copy of the metadata has failed."""
+        return any(each.state == "offline" for each in self.directories)
+
+    @property
+    def has_lost_blobs(self) -> bool:
+        return any(each.state == "offline" and each.holds_blobs for each in self.directories)
+
+
+def plain_problems(status: ClusterStatus) -> list[PlainProblem]:
+    """Return the problems in the order of the status, which has the most urgent first."""
+    failed = list(_failed_disks(status))
+    rest = [each for each in status.problems if all(each not in disk.records for disk in failed)]
+    consequences = [[each for each in rest if _follows_from(each, disk, failed, status)] for disk in failed]
+    plain = []
+    for disk, caused in zip(failed, consequences, strict=True):
+        parts = (*disk.records[1:], *(each for each in caused if each in rest))
+        rest = [each for each in rest if each not in caused]
+        name = disk_name(disk.node.name, disk.directories)
+        plain.append(PlainProblem(disk.records[0], _explain(disk, name, caused, status), parts, name))
+    places = {id(record): place for place, record in enumerate(status.problems)}
+    plain += _reworded(rest, status)
+    return sorted(plain, key=lambda each: min(places[id(record)] for record in (each.record, *each.parts)))
+
+
+def plain_sentence(sentence: Message) -> Message:
+    """Return the sentence of a status without the terms of erasure coding."""
+    if sentence.id in _CLAUSES:
+        return Message(_CLAUSES[sentence.id])
+    if not sentence.is_a(*_NEEDING) or sentence.find(*_CLAUSES) is None:
+        return sentence
+    clauses, cause = sentence.values.get("clauses"), sentence.values.get("cause")
+    if isinstance(clauses, tuple):
+        return Message(
+            sentence.id, clauses=tuple(plain_sentence(each) for each in clauses if isinstance(each, Message))
+        )
+    return Message(sentence.id, cause=plain_sentence(cause)) if isinstance(cause, Message) else sentence
+
+
+def disk_name(node: str, directories: Sequence[DiskState]) -> Message:
+    """Name the disk of these directories by its mount points, its node and its drives."""
+    points = tuple(dict.fromkeys(mount_name(each.mount_point, each.path) for each in directories))
+    if drives := drive_names(directories[0].drives):
+        return Message("plain_problems.disk-with-drives", point=points, node=node, drives=drives)
+    return Message("plain_problems.disk", point=points, node=node)
+
+
+def drive_names(drives: Sequence[Drive]) -> tuple[Message, ...]:
+    """The texts come from another process or from a file, so they are made harmless again."""
+
+    def name(model: str, serial: str) -> Message:
+        if model and serial:
+            return Message("plain_problems.model-and-serial", model=model, serial=serial)
+        return Message("plain_problems.serial", serial=serial) if serial else verbatim(model)
+
+    named = drives if len(drives) <= limits.drives_named_max else ()
+    return tuple(name(harmless(each.model), harmless(each.serial)) for each in named)
+
+
+def given_path(disk: DiskState) -> str:
+    """Return the shortest path by which the disk commands know a directory."""
+    path = PurePath(mount_name("", disk.path))
+    return (
+        str(path.parent if path.name == BESIDE_MINIO and path.parent.name else path) if disk.holds_blobs else disk.path
+    )
+
+
+def _failed_disks(status: ClusterStatus) -> Iterator[_FailedDisk]:
+    """A drive that is gone leaves its name to the next one, so the drives have to be equal too."""
+    records = {each.subject: each for each in status.problems if each.kind == Kind.DISK_OFFLINE}
+    for node in status.nodes:
+        disks: dict[object, list[DiskState]] = defaultdict(list)
+        for each in sorted(node.disks, key=lambda each: each.state != "offline"):
+            if f"{node.name}:{each.path}" in records:
+                disks[each.disk or mount_name(each.mount_point, each.path), each.drives].append(each)
+        for directories in disks.values():
+            yield _FailedDisk(node, directories, [records[f"{node.name}:{each.path}"] for each in directories])
+
+
+def _follows_from(problem: Problem, disk: _FailedDisk, failed: Sequence[_FailedDisk], status: ClusterStatus) -> bool:
+    name, template = disk.node.name, problem.template
+    if template in _OF_METADATA:
+        return problem.subject == name
+    if not disk.has_lost_blobs:
+        return False
+    if template in _RESTORING | _BLOCKED | _WAITING:
+        nodes = set((problem.subject or problem.values.get("nodes", "")).split(", "))
+        return name in nodes and nodes <= {each.node.name for each in failed if each.has_lost_blobs}
+    if problem.kind in (Kind.DISK_ERRORS, Kind.DISK_FILLING):
+        return any(problem.subject == each.subject for each in disk.records)
+    if not all(node.reachable for node in status.nodes):
+        return False
+    if template == "blobs-unfound":  # after fewer failures than the copies survive, it has another cause
+        return sum(each.has_lost_blobs for each in failed) >= status.copies.target * status.copies_per_node
+    return template in _OF_CLUSTER
+
+
+def _explain(disk: _FailedDisk, name: Message, caused: Sequence[Problem], status: ClusterStatus) -> Explanation:
+    failure = failure_of(disk.directories[0].reason)
+    what = Message(failure.value)
+    if not disk.is_offline:
+        text = Message("plain_problems.metadata-out", disk=name, what=what)
+    elif _works_otherwise(disk, failure):
+        paths = tuple(map(given_path, disk.directories))
+        text = Message("plain_problems.directory-out", paths=paths, disk=name, what=what)
+    else:
+        text = Message("plain_problems.disk-out", disk=name, what=what)
+    is_needed = any(each.severity is Severity.CRITICAL for each in caused) or _is(disk, "disk-offline-only-copy")
+    risks = [Message("storage_problems.disk-offline-only-copy-risk")] if is_needed else _risks(disk, caused, status)
+    return Explanation(text, Message("plain_problems.risks", risks=tuple(risks)), _step(disk, failure, is_needed))
+
+
+def _works_otherwise(disk: _FailedDisk, failure: Failure) -> bool:
+    """True if the file system of the failed directories is still in use."""
+    point = disk.directories[0].mount_point
+    if point == "/" and failure is Failure.MISSING:
+        return True
+    return bool(point) and any(each.mount_point == point and each.state != "offline" for each in disk.node.disks)
+
+
+def _is(disk: _FailedDisk, template: str) -> bool:
+    return any(each.template in (template, f"{template}-elsewhere") for each in disk.records)
+
+
+def _risks(disk: _FailedDisk, caused: Sequence[Problem], status: ClusterStatus) -> Iterator[Message]:
+    count, templates = status.tolerance.disks_without_loss, {each.template for each in caused}
+    yield Message("plain_problems.can-lose", count=count) if count else Message("plain_problems.cannot-lose")
+    if _is(disk, "disk-offline-needed"):
+        yield Message("storage_problems.disk-offline-needed-risk")
+    elif templates & _BLOCKED:
+        yield Message("plain_problems.restoring-blocked")
+    elif templates & _RESTORING:
+        yield Message("plain_problems.restoring")
+
+
+def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
+    """`is_needed`: some objects have no other copy."""
+    record, first = disk.records[0], disk.directories[0]
+    if _is(disk, "disk-offline-until-restart"):
+        return Message("storage_problems.disk-offline-until-restart-remedy", node=disk.node.name)
+    paths = [given_path(each) for each in disk.directories if each.state == "offline"]
+    if not paths and failure in (Failure.MISSING, Failure.FOREIGN) and _is_apart(first):
+        paths = [first.metadata_path]  # only an operator lets the node fill an empty data directory
+    if not paths:
+        return Message(
+            "plain_problems.free-space-for-metadata" if failure is Failure.NO_SPACE else "plain_problems.wait"
+        )
+    step = _STEPS.get(failure, "plain_problems.exchange")
+    if is_needed and step in ("plain_problems.mount", "plain_problems.mount-own", "plain_problems.exchange"):
+        step = "plain_problems.rescue"
+    return Message(step, commands=tuple(_command(record, path) for path in paths), node=disk.node.name)
+
+
+def _is_apart(disk: DiskState) -> bool:
+    """True if the metadata is in a data directory that neither contains the blobs nor lies among them."""
+    blobs, metadata = PurePath(disk.path), PurePath(disk.metadata_path or disk.path)
+    return not blobs.is_relative_to(metadata) and not metadata.is_relative_to(blobs)
+
+
+def _command(record: Problem, path: str) -> Message:
+    if not record.template.endswith("-elsewhere"):
+        return Message("plain_problems.command", path=path)
+    data = command_directory(record.values.get("data", "DIR"))
+    return Message("plain_problems.command-elsewhere", path=path, data=data)
+
+
+def _reworded(problems: Sequence[Problem], status: ClusterStatus) -> Iterator[PlainProblem]:
+    """Name the disk in the problems of a directory, and join those that then say the same."""
+    directories = {f"{node.name}:{each.path}": (node.name, [each]) for node in status.nodes for each in node.disks}
+    same: dict[tuple[str, Message], list[Problem]] = defaultdict(list)
+    for problem in problems:
+        if problem.template in _REWORDED and problem.subject in directories:
+            same[problem.template, disk_name(*directories[problem.subject])].append(problem)
+        elif problem.template == "mirrors-coming":  # its remedy has the inner path of a disk that works
+            yield PlainProblem(
+                problem, problem.explanation._replace(remedy=Message("plain_problems.wait-for-metadata"))
+            )
+        else:
+            yield PlainProblem(problem, problem.explanation)
+    for (template, name), (first, *others) in same.items():
+        text, risk = _REWORDED[template]
+        _, own_risk, remedy = first.explanation
+        explanation = Explanation(Message(text, **first.values, disk=name), Message(risk) if risk else own_risk, remedy)
+        yield PlainProblem(first, explanation, tuple(others), name)
