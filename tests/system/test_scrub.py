@@ -71,4 +71,4 @@ def test_a_scrub_finds_flipped_bits_and_heals_them_and_no_wrong_byte_is_served(o
         lambda: (found := report())["state"] == "waiting" and found, 60, "the second round has ended", pause=0.5
     )
     assert (clean["found_count"], clean["blobs_count"]) == (ended["found_count"], OBJECTS)
-    assert f"{FLIPPED - len(served)} damaged copies found" in cluster.command("status").stdout
+    assert f"{FLIPPED - len(served)} damaged copies found" in cluster.command("status", "--verbose").stdout

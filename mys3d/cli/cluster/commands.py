@@ -42,9 +42,7 @@ def token(data: str | None, as_json: bool, replace: str) -> None:
 @click.command()
 @data_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
-@click.option(
-    "-v", "--verbose", is_flag=True, help="Also show copies, erasure coding, scrubs, Raft and garbage collection."
-)
+@click.option("-v", "--verbose", is_flag=True, help="Show errors as reported, nodes, directories and background work.")
 @click.pass_context
 def status(context: click.Context, data: str | None, as_json: bool, verbose: bool) -> None:
     """Show health, space, problems and what may fail. Exit code 8: not healthy."""

@@ -19,7 +19,8 @@ from mys3d.admin.calls import (
     NodeState,
     StorageProgress,
 )
-from mys3d.admin.monitoring.summary import MountedDisk, Summary, summary_of
+from mys3d.admin.monitoring.plain_problems import PlainProblem, drive_names, plain_problems
+from mys3d.admin.monitoring.summary import MountedDisk, Summary, by_name, summary_of
 from mys3d.cli.backup.lines import summary_line
 from mys3d.cli.buckets.targets import backlog_line
 from mys3d.cli.cluster.scrub import summary
@@ -27,6 +28,7 @@ from mys3d.cli.imports.lines import progress_line, source_words
 from mys3d.cli.output import escape, rich_text
 from mys3d.cli.suggestions import with_data
 from mys3d.health.states import DiskState
+from mys3d.messages import Message
 from mys3d.messages.units import counted, size, span
 from mys3d.model.schedules import Task
 
@@ -65,16 +67,16 @@ class _Table:
 
 
 def status_view(status: ClusterStatus, *, is_verbose: bool = False) -> RenderableType:
-    """Return health, space and problems, then the nodes and their disks, then the work in the background.
+    """Return health, space, the last backup, the problems in plain words, and the disks.
 
-    `is_verbose` adds the state of Raft, of the layout and of garbage collection. Without it, one machine has a shorter
-    view.
+    `is_verbose` shows instead each record of a problem, the tables of nodes and directories, and all work in the
+    background. So does a node of the first releases, which reports too little for the plain view.
     """
-    if (figures := summary_of(status)).is_one_machine and not is_verbose:
-        return _machine_view(status, figures)
-    nodes = sorted(status.nodes, key=lambda node: (len(node.name), node.name))
+    if status.is_assessed and not is_verbose:
+        return _plain_view(status, summary_of(status))
+    nodes, records = by_name(status), [PlainProblem(each, each.explanation) for each in status.problems]
     events = (rich_text(backlog_line(each)) for each in status.events)
-    summary_lines = (_headline(status), *_space(status), *_problems(status), rich_text(""))
+    summary_lines = (_headline(status, status.sentence), *_space(status), *_problems(status, records), rich_text(""))
     tables = (_table(nodes, is_verbose), *_disks(nodes), rich_text(""))
     work = (
         *_removal(status),
@@ -89,14 +91,24 @@ def status_view(status: ClusterStatus, *, is_verbose: bool = False) -> Renderabl
     return Group(*summary_lines, *tables, *work, *(_internals(status) if is_verbose else ()))
 
 
-def _machine_view(status: ClusterStatus, figures: Summary) -> RenderableType:
+def _plain_view(status: ClusterStatus, figures: Summary) -> RenderableType:
     used = "still counting" if figures.used_bytes is None else f"{size(figures.used_bytes)} used"
     space = rich_text(f"space: {used}, {size(figures.free_bytes or 0)} free")
-    head = (_headline(status), space, _copyable(with_data(_last_backup(status, figures))))
+    backup = _copyable(with_data(_last_backup(status, figures)))
+    head = (_headline(status, figures.sentence), space, backup, *_nodes_line(status))
+    moving = [rich_text(f"nodes are changing{_moving(status.layout)}")] * status.layout.in_transition
     events = (rich_text(backlog_line(each)) for each in status.events)
-    work = (*_removal(status), *_import(status), *events, *_window(status))
+    work = (*moving, *_removal(status), *_import(status), *events, *_window(status))
     blank = rich_text("")
-    return Group(*head, *_problems(status), blank, _mounted_table(figures.disks), *[blank] * bool(work), *work)
+    table = (blank, _mounted_table(figures.disks, has_nodes=len(status.nodes) > 1)) if figures.disks else ()
+    return Group(*head, *_problems(status, plain_problems(status)), *table, *[blank] * bool(work), *work)
+
+
+def _nodes_line(status: ClusterStatus) -> list[Text]:
+    """How many nodes are online, and each one that is not simply active. One active node needs no line."""
+    online = f"nodes: {sum(node.reachable for node in status.nodes)} of {len(status.nodes)} online"
+    others = [f"{node.name}: {state}" for node in by_name(status) if (state := _state(node)) != "active"]
+    return [rich_text("; ".join((online, *others)))] if others or len(status.nodes) > 1 else []
 
 
 def _last_backup(status: ClusterStatus, figures: Summary) -> str:
@@ -113,14 +125,14 @@ def _last_backup(status: ClusterStatus, figures: Summary) -> str:
     return f"{line}; to schedule backups: mys3d backup schedule set TO"
 
 
-def _mounted_table(disks: Sequence[MountedDisk]) -> _Table:
+def _mounted_table(disks: Sequence[MountedDisk], *, has_nodes: bool) -> _Table:
     """USED is a share, so that the view has only one figure of free space."""
     has_errors = any(each.errors_count for each in disks)
     numbers, rows = ("SIZE", "USED", *["ERRORS"] * has_errors), []
     for each in disks:
         space = ("-", "-") if each.used_percent is None else (size(each.size_bytes), f"{each.used_percent} %")
-        rows.append((each.name, each.state, *space, *[str(each.errors_count)] * has_errors))
-    return _Table(("DISK", "STATE", *numbers), rows, numbers)
+        rows.append((*[each.node] * has_nodes, each.name, each.state, *space, *[str(each.errors_count)] * has_errors))
+    return _Table((*["NODE"] * has_nodes, "DISK", "STATE", *numbers), rows, numbers)
 
 
 def _copyable(line: str, style: str = "") -> Text:
@@ -130,11 +142,11 @@ def _copyable(line: str, style: str = "") -> Text:
     return text
 
 
-def _headline(status: ClusterStatus) -> Text:
+def _headline(status: ClusterStatus, sentence: Message) -> Text:
     mark, colour = _MARKS.get(status.health, ("?", "red"))
     writable = "yes" if status.writable else "no"
     health = rich_text(f"{mark} {status.health}", colour)
-    return rich_text("").append(health).append(rich_text(f"   writable: {writable}   {status.sentence}"))
+    return rich_text("").append(health).append(rich_text(f"   writable: {writable}   {sentence}"))
 
 
 def _table(nodes: Sequence[NodeState], is_verbose: bool) -> _Table:
@@ -144,13 +156,16 @@ def _table(nodes: Sequence[NodeState], is_verbose: bool) -> _Table:
     return _Table(titles, rows, _NUMBER_COLUMNS)
 
 
-def _row(node: NodeState) -> dict[str, object]:
-    """The cells that are known, by the title of their column."""
+def _state(node: NodeState) -> str:
     state = f"{node.state} witness" if node.is_witness else node.state
     state += "" if node.reachable else ", not reachable"
     state += ", not serving" if node.reachable and node.serving is False else ""
-    state += ", rows differ" if node.rows_differ else ""
-    cells: dict[str, object] = {"NODE": node.name, "ZONE": node.zone, "STATE": state, "S3": node.s3}
+    return state + (", rows differ" if node.rows_differ else "")
+
+
+def _row(node: NodeState) -> dict[str, object]:
+    """The cells that are known, by the title of their column."""
+    cells: dict[str, object] = {"NODE": node.name, "ZONE": node.zone, "STATE": _state(node), "S3": node.s3}
     cells["MACHINE"] = node.machine or None
     if not node.reachable:
         return cells | {"RAFT": "learner" if node.role == "learner" else "follower"}  # a leader always answers
@@ -177,15 +192,17 @@ def disks_table(nodes: Sequence[NodeState | NodeDisks]) -> RenderableType:
     """One row for each disk of these nodes. Directories with the same number under DISK fail together."""
     has_classes = len({each.disk_class for node in nodes for each in node.disks if each.state != "offline"}) > 1
     has_shards = any(each.shards_count for node in nodes for each in node.disks)
+    has_drives = any(each.drives for node in nodes for each in node.disks)
     numbers, rows = ("FREE", "BLOBS", *["SHARDS"] * has_shards, "ERRORS"), []
     for node in nodes:
         names = list(dict.fromkeys(each.disk or each.path for each in node.disks))
         for each in node.disks:
             number = str(1 + names.index(each.disk or each.path))
             named = (node.name, number, each.path, *([each.disk_class or "-"] if has_classes else []))
-            rows.append((*named, *_disk_cells(each, has_shards)))
-    titles = ("NODE", "DISK", "PATH", *["CLASS"] * has_classes, "STATE", "METADATA", *numbers)
-    return _Table(titles, rows, numbers, ("SHARDS", "BLOBS", "METADATA"))
+            drives = "; ".join(map(str, drive_names(each.drives))) or "-"
+            rows.append((*named, *_disk_cells(each, has_shards), *[drives] * has_drives))
+    titles = ("NODE", "DISK", "PATH", *["CLASS"] * has_classes, "STATE", "METADATA", *numbers, *["DRIVE"] * has_drives)
+    return _Table(titles, rows, numbers, ("SHARDS", "BLOBS", "METADATA", "DRIVE"))
 
 
 def _disk_cells(disk: DiskState, has_shards: bool) -> list[str]:
@@ -200,17 +217,18 @@ def _disk_cells(disk: DiskState, has_shards: bool) -> list[str]:
     ]
 
 
-def _problems(status: ClusterStatus) -> list[Text]:
+def _problems(status: ClusterStatus, problems: Sequence[PlainProblem]) -> list[Text]:
     """Two lines for each: what is wrong, and what to do. Releases up to 0.2 report none."""
     if not status.is_assessed:
         return [rich_text("this node runs older software, which lists no problems: upgrade and restart it")]
     lines = []
-    for problem in status.problems:
+    for problem in problems:
+        (text, risk, remedy), since = problem.explanation, problem.record.since
         mark, colour = _SEVERITIES.get(problem.severity, ("?", "red"))
-        age = f" (for {span(time.time() - problem.since / 1000)})" if problem.since else ""
+        age = f" (for {span(time.time() - since / 1000)})" if since else ""
         line = rich_text(f"{mark} {problem.severity}{age}: ", colour)
-        lines.append(line.append(rich_text(f"{problem.text} {problem.risk}".rstrip())))
-        lines.append(_copyable(f"    {with_data(problem.remedy)}"))
+        lines.append(line.append(rich_text(f"{text} {risk}".rstrip())))
+        lines.append(_copyable(f"    {with_data(str(remedy))}"))
     return [rich_text(""), *lines] if lines else []
 
 
