@@ -275,6 +275,7 @@ console_preview_seconds: Final = 4 * 3600  # How long the presigned URL of a pre
 # The size of an object that the console shows as text: the work of a few milliseconds.
 console_text_bytes_max: Final = 64 * KIB
 console_nodes_max: Final = 50  # Nodes on one console page, with their disks.
+console_disks_max: Final = 48  # Disks on the overview. The page of the nodes has the others.
 console_answer_values_max: Final = 2_000  # Values that the console shows of the response to an admin call.
 # The lowest `gc_period_ms` that the console accepts: a write must commit within a period of its pushes.
 console_gc_period_ms_min: Final = 60_000

@@ -7,10 +7,11 @@ from http import HTTPStatus
 
 from quart import Response
 
-from mys3d.admin.calls import Act, Depart, NodeState, Remove, Status
+from mys3d.admin.calls import Act, Depart, NodeState, Remove, Status, call_of
 from mys3d.admin.topology.members import INSIST
-from mys3d.auth.admission import member_called
+from mys3d.auth.admission import member_called, name_or_id
 from mys3d.console.cluster.advice import refusal_at
+from mys3d.console.cluster.nodes import join_command
 from mys3d.console.frame.drawing import size
 from mys3d.console.frame.durations import estimate
 from mys3d.console.frame.forms import FieldError
@@ -24,6 +25,7 @@ async def show_plan(visit: Visit) -> Response:
     """What would move, and what may fail meanwhile."""
     act = Act(visit.given["act"])
     node = await _node(visit)
+    locks = {"is_locked_out": await visit.visitor.is_locked_out(Depart), "join_command": join_command}
     try:
         plan = await visit.visitor.ask(Depart(act=act, node=node.id))
     except Unavailable as error:
@@ -32,12 +34,19 @@ async def show_plan(visit: Visit) -> Response:
         return visit.show("recover.html", HTTPStatus.SERVICE_UNAVAILABLE)
     except Rejected as error:
         if _needs_successor(error):
-            return visit.show("successor.html", node=node)
+            return visit.show("successor.html", HTTPStatus.OK, node=node, removal=Remove(node.id, INSIST), **locks)
         refusal = visit.say(message_of(error))
         return visit.show("plan.html", HTTPStatus.CONFLICT, node=node, act=act.value, refusal=refusal)
     notes = [visit.say(note) for note in plan.notes if not note.is_a("plans.then-survives")]  # `lowers` says it
-    time = estimate(visit, plan.seconds)
-    return visit.show("plan.html", node=node, act=act.value, refusal="", plan=plan, notes=notes, time=time)
+    time, members = estimate(visit, plan.seconds), queries.members(visit.visitor.ports.registry.view())
+    begin = Depart(act=act, node=name_or_id(members, member_called(members, node.id)), dry_run=False)
+    shown = {
+        "plan": plan,
+        "notes": notes,
+        "time": time,
+        "begin": begin if call_of(begin).endangers_locks(begin) else None,
+    }
+    return visit.show("plan.html", HTTPStatus.OK, node=node, act=act.value, refusal="", **shown, **locks)
 
 
 async def _node(visit: Visit) -> NodeState:

@@ -38,7 +38,11 @@ async def show_one(visit: Visit) -> Response:
     call = _named(visit)
     if call.record is Settings:
         return visit.go("cluster-settings")
-    return visit.show("call.html", call=call, fields=[_control(visit, call, each) for each in fields_of(call.record)])
+    is_always_refused = call.changes_machines is True and call.reads is None
+    if call.is_local or (is_always_refused and await visit.visitor.is_locked_out(call.record)):
+        return visit.show("call.html", call=call, instead=_with_blanks(call))
+    fields = [_control(visit, call, each) for each in fields_of(call.record)]
+    return visit.show("call.html", call=call, fields=fields, instead=None)
 
 
 @page("/call", "POST")
@@ -73,6 +77,16 @@ def _named(visit: Visit) -> Call:
     if call is None or call.has_bytes:
         raise FieldError("", visit.t("There is no such page."), status=HTTPStatus.NOT_FOUND)
     return call
+
+
+def _with_blanks(call: Call) -> Request[object]:
+    """A request whose required fields have their own names in capitals."""
+    required = (each for each in fields_of(call.record) if each.required)
+    blanks = {
+        each.name: (each.name.upper(),) if isinstance(kind_of(each), inspect.VarTupleType) else each.name.upper()
+        for each in required
+    }
+    return call.record(**blanks)
 
 
 def _control(visit: Visit, call: Call, field: inspect.Field) -> dict[str, Any]:

@@ -14,7 +14,8 @@ from mys3d.console.frame.visit import Visit, page
 async def show(visit: Visit) -> Response:
     protection = await visit.visitor.ask(ShowProtection())
     notes = [visit.say(note) for note in protection.notes]
-    return visit.show("fault_tolerance.html", protection=protection, notes=notes)
+    is_locked_out = await visit.visitor.is_locked_out(Survive)
+    return visit.show("fault_tolerance.html", protection=protection, notes=notes, is_locked_out=is_locked_out)
 
 
 @page("/fault-tolerance", "POST")

@@ -7,18 +7,21 @@ from typing import Any
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.calls import ClusterStatus, NewToken, NodeState, Status
-from mys3d.admin.monitoring.summary import mounted_disks
+from mys3d.admin.calls import NewToken, NodeState, Status
+from mys3d.admin.monitoring.plain_problems import drive_names, given_path, plain_problems
+from mys3d.admin.monitoring.summary import by_name, mounted_disks
 from mys3d.console.cluster.advice import refusal_at
 from mys3d.console.frame.drawing import picture_of
 from mys3d.console.frame.visit import Visit, page
 from mys3d.health.states import mount_name
+from mys3d.model.problems import Kind
 
 
 @page("/nodes")
 async def show(visit: Visit) -> Response:
     """`open` in the query names a dialog: add, witness, add-disk, or replace-disk with `path`."""
-    return visit.show("nodes.html", **await _nodes(visit))
+    is_locked_out = await visit.visitor.is_locked_out(NewToken)
+    return visit.show("nodes.html", **await _nodes(visit), is_locked_out=is_locked_out, join_command=join_command)
 
 
 @page("/map")
@@ -27,15 +30,16 @@ async def show_map(visit: Visit) -> Response:
     return visit.show("map.html", **await _nodes(visit))
 
 
-def by_name(status: ClusterStatus) -> list[NodeState]:
-    """Return the nodes, with n2 before n10."""
-    return sorted(status.nodes, key=lambda node: (len(node.name), node.name))
+def join_command(replaces: str, is_witness: bool) -> str:
+    options = [*(["--replace", replaces] if replaces else []), *(["--witness"] if is_witness else [])]
+    return shlex.join(["mys3d", "join", "-", *options, "--data", "/srv/s3"])
 
 
 async def _nodes(visit: Visit) -> dict[str, Any]:
     status = await visit.visitor.ask(Status())
     nodes = by_name(status)
     is_moving = status.layout.in_transition or (status.coding is not None and status.coding.moving_partitions > 0)
+    failures = [each for each in plain_problems(status) if each.record.kind == Kind.DISK_OFFLINE]
     pages_count = -(-len(nodes) // limits.console_nodes_max)
     number = min(visit.whole_in("page", 1, 10**6) or 1, pages_count)
     return {
@@ -44,6 +48,9 @@ async def _nodes(visit: Visit) -> dict[str, Any]:
         "here": next((node for node in nodes if node.id == visit.visitor.ports.node), None),
         "mounted_disks": mounted_disks,
         "given_path": partial(mount_name, ""),  # a directory as the operator named it
+        "short_path": given_path,
+        "drive_names": drive_names,
+        "failures": {record.subject: each for each in failures for record in (each.record, *each.parts)},
         "page_number": number,
         "pages_count": pages_count,
         "is_changing": status.health != "healthy" or is_moving or any(map(_is_changing, nodes)),
@@ -64,6 +71,5 @@ async def invite(visit: Visit) -> Response:
     with refusal_at(visit, ""):
         answer = await visit.visitor.ask(NewToken(replaces))
     token, notes = answer.token, () if is_witness else answer.notes  # they are about a storage machine
-    options = [*(["--replace", replaces] if replaces else []), *(["--witness"] if is_witness else [])]
-    command = shlex.join(["mys3d", "join", "-", *options, "--data", "/srv/s3"])
+    command = join_command(replaces, is_witness)
     return visit.show("token.html", token=token, picture=picture_of(token), command=command, notes=notes)

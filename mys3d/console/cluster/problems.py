@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from urllib.parse import urlencode
 
 from mys3d.admin.calls import ClusterStatus
+from mys3d.admin.monitoring.plain_problems import PlainProblem, plain_problems
 from mys3d.console.frame.drawing import say
 from mys3d.console.frame.words import translate
 from mys3d.messages import Remedy
@@ -60,7 +61,7 @@ class Notice:
 
 def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
     """The most urgent first."""
-    notices = [_notice(problem, language) for problem in status.problems]
+    notices = [_notice(problem, language) for problem in plain_problems(status)]
     if len(status.nodes) == 1:
         text = "This cluster has one node: when that machine is lost, everything is lost."
         notices.append(Notice(translate(language, text, {}), "", *_ADD))
@@ -76,9 +77,9 @@ def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
     return notices
 
 
-def _notice(problem: Problem, language: str) -> Notice:
-    text, risk, remedy = (say(language, each) for each in problem.explanation)
-    is_critical = problem.severity is Severity.CRITICAL
+def _notice(plain: PlainProblem, language: str) -> Notice:
+    text, risk, remedy = (say(language, each) for each in plain.explanation)
+    problem, is_critical = plain.record, plain.severity is Severity.CRITICAL
     return Notice(f"{text} {risk}".rstrip(), remedy, *_button(problem), is_critical, problem.since, is_problem=True)
 
 

@@ -6,7 +6,7 @@ from http import HTTPStatus
 from quart import Response
 
 from mys3d.admin.calls import Scrub, Status
-from mys3d.console.cluster.nodes import by_name
+from mys3d.admin.monitoring.summary import by_name
 from mys3d.console.frame.durations import estimate
 from mys3d.console.frame.forms import FieldError
 from mys3d.console.frame.visit import Visit, page

@@ -43,7 +43,8 @@ _KINDS: Final = {
     ".woff2": "font/woff2",
     ".LICENSE": "text/plain; charset=utf-8",
 }
-_TYPED: Final = re.compile(r"`([^`]*)`")  # what people type in a terminal
+# What people type in a terminal, in escaped text. An argument of a command may have a backtick between its quotes.
+_TYPED: Final = re.compile(r"`(mys3d (?:&#34;&#39;&#34;|&#39;.*?&#39;|[^`])*+|[^`]*)`")
 _UNITS: Final = ("bytes", "KB", "MB", "GB", "TB", "PB")
 _UNITS_FRENCH: Final = ("octets", "Ko", "Mo", "Go", "To", "Po")
 

@@ -23,9 +23,11 @@ from mys3d.admin.fields import refusal
 from mys3d.api.pipeline import serve
 from mys3d.auth.authors import author_of
 from mys3d.auth.decisions import decide_at_once, decide_now
+from mys3d.console.frame.commands import command_for
 from mys3d.console.frame.parts import Parts
 from mys3d.console.frame.replies import Given, Refusal, Reply, reply_of
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.duties.duty import own_name
+from mys3d.errors import Reason, Rejected, S3Error, message_of
 from mys3d.messages import Message
 from mys3d.model.access import bare
 from mys3d.model.buckets import Bucket
@@ -36,7 +38,7 @@ from mys3d.policy.decide import READ_SNAPSHOT, Resource, admin_resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import ADMIN, Event, Ports
-from mys3d.registry import queries
+from mys3d.registry import queries, snapshot_locks
 from mys3d.registry.snapshot_buckets import real_bucket, snapshot_at
 from mys3d.s3.message import Request, Response
 from mys3d.s3.signer import Signer, path_of, query_of
@@ -143,7 +145,26 @@ class Visitor:
             caller = author_of(self.ports.registry.view(), self.principal, context)
             return self.parts.calls.answer(_checked(type(request), to_builtins(request)), caller)
 
-        return await serve(exchange(call, record, event, answer, self.ports.audit.note, (self.parts.services, demand)))
+        try:
+            return await serve(
+                exchange(call, record, event, answer, self.ports.audit.note, (self.parts.services, demand))
+            )
+        except Rejected as error:
+            if not message_of(error).is_a("snapshots.needs-machine"):
+                raise
+            told = Message("snapshots.needs-command", node=self.node_name, command=self.command_for(record))
+            raise Rejected(error.reason, told) from error
+
+    async def is_locked_out(self, record: type[Record[object]]) -> bool:
+        """True if only locked snapshots keep the visitor from this call, so that its page shows a command instead."""
+        return not self.lacks(record) and await self.ports.registry.scan(snapshot_locks.has_protected)
+
+    def command_for(self, record: Record[object]) -> str:
+        return command_for(self.ports, record)
+
+    @property
+    def node_name(self) -> str:
+        return own_name(self.ports)
 
     def lacks(self, action: str | type[Record[object]], bucket: str = "", key: str = "") -> str:
         """The permission that the visitor would need for an action. Empty: nothing is missing.

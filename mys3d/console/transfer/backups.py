@@ -51,6 +51,7 @@ async def show_form(visit: Visit) -> Response:
         "backup_form.html",
         shown=shown,
         is_new=shown is blank,
+        instead=_as_request(shown) if await visit.visitor.is_locked_out(calls.SetBackupSchedule) else None,
         node=own_name(visit.visitor.ports),
         intervals=[(each, _every(visit, each)) for each in sorted({*_INTERVALS, shown.every_seconds})],
         checks=[(each, _every(visit, each)) for each in sorted({*_VERIFY_INTERVALS, shown.verify_every_seconds})],
@@ -117,6 +118,20 @@ async def remove(visit: Visit) -> Response:
 
 async def _schedules(visit: Visit) -> dict[str, BackupState]:
     return {each.name: each for each in await visit.visitor.ask(calls.ListBackupSchedules()) if each.every_seconds}
+
+
+def _as_request(shown: BackupState) -> calls.SetBackupSchedule:
+    """The command replaces a schedule as a whole, so it repeats all that the schedule has now."""
+    return calls.SetBackupSchedule(
+        shown.destination or "TO",
+        shown.name or "NAME",
+        shown.every_seconds,
+        shown.at,
+        shown.keep,
+        shown.metadata,
+        shown.verify_every_seconds,
+        time_zone=shown.time_zone,
+    )
 
 
 def _request(visit: Visit) -> calls.SetBackupSchedule:

@@ -47,7 +47,8 @@ async def show_form(visit: Visit) -> Response:
     job = (await visit.visitor.ask(calls.ShowImport())).job
     if job is not None and job.phase.is_running:
         return visit.go("imports")
-    return visit.show("import_source.html", job=job, node=own_name(visit.visitor.ports))
+    is_locked_out = await visit.visitor.is_locked_out(calls.BeginImport)
+    return visit.show("import_source.html", job=job, node=own_name(visit.visitor.ports), is_locked_out=is_locked_out)
 
 
 @page("/begin-import", "POST")

@@ -22,7 +22,7 @@ async def test_it_says_what_is_stored_what_can_fail_and_how_to_connect(root: Any
     text = (await root.get()).text
     assert "No redundancy: one node holds the only copy" in text
     assert "Used space 1.5 KB" in text
-    assert "Can fail without downtime or data loss Nothing" in text
+    assert "No data is lost 0" in (await root.get("fault-tolerance")).text
     assert f"Objects 1 In {len(await visitor.ask(BucketUsage()))} buckets" in text
     assert "aws --endpoint-url http://console.test:9000" in text
     assert "rclone config create" in (await root.get("connect?program=rclone")).text
@@ -83,10 +83,11 @@ async def with_erasure_coding(root: Any) -> None:
     ports.coding.bytes_to_convert = ports.coding.bytes_coming = 5000
 
 
-async def test_it_shows_what_the_code_costs_and_the_nodes_page_shows_the_work(root: Any) -> None:
+async def test_the_code_and_its_work_are_shown_on_the_pages_of_the_nodes(root: Any) -> None:
     await with_erasure_coding(root)
-    text = (await root.get()).text
-    assert "Erasure-coded data 0 bytes Parity adds 50 % to its size. Still to be coded: 5.0 KB." in text
+    assert "Erasure-coded data" not in (await root.get()).text
+    text = (await root.get("fault-tolerance")).text
+    assert "Erasure coding 8+4 Erasure-coded data 0 bytes Still to be converted 5.0 KB" in text
     text = (await root.get("nodes")).text
     assert "Erasure coding: 0 % done" in text and "Receiving shards: about 5.0 KB left." in text
 

@@ -22,7 +22,11 @@ from tests.messages.nonsense import nonsense
 def notices(*found, nodes_count=3, progress=None, language="en", job=None, coding=None):
     layout = SimpleNamespace(progress=progress)
     status = SimpleNamespace(
-        problems=found, nodes=[None] * nodes_count, layout=layout, running_import=job, coding=coding
+        problems=found,
+        nodes=[SimpleNamespace(name="n", disks=())] * nodes_count,
+        layout=layout,
+        running_import=job,
+        coding=coding,
     )
     return notices_of(status, language)
 
