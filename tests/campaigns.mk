@@ -77,7 +77,7 @@ power-cuts: setup ## Cut the power of all nodes 50 times, and of one machine wit
 	@$(campaign) tests/campaigns/test_power_cuts.py $(ARGS)
 
 disks: setup ## Lose, replace and put back each disk of one machine, and grow to three machines (root)
-	@$(campaign) tests/campaigns/test_disks.py tests/campaigns/test_growth.py $(ARGS)
+	@$(campaign) tests/campaigns/test_disks.py tests/campaigns/test_naming.py tests/campaigns/test_growth.py $(ARGS)
 
 spin-up: setup ## Let disks take 30 s to spin up, under load and with power cuts, and let one hang (root)
 	@$(campaign) tests/campaigns/test_spin_up.py $(ARGS)

@@ -1,0 +1,58 @@
+"""Each disk fails in every way while `status` is polled. It shows one problem, and never names another disk.
+
+Run by `make disks`, as root. Each disk is an ext4 of its own.
+"""
+
+from contextlib import ExitStack
+from dataclasses import replace
+from math import ceil
+from pathlib import Path
+
+import pytest
+
+from tests.system.failing_disks import Manner, machine, wait_until_healthy
+from tests.system.machines import done
+
+pytestmark = pytest.mark.campaign
+
+WATCH_SECONDS = 8.0
+REBUILD_SECONDS = 90.0  # the rebuild of shards begins after a minute
+
+
+@pytest.mark.parametrize("is_coded", [True, False], ids=["shards", "copies"])
+@pytest.mark.parametrize("manner", ["errors", "unmounted"])
+def test_each_of_four_disks_is_named_alone(tmp_path: Path, manner: Manner, is_coded: bool, scale: float) -> None:
+    """The node with copies lives beside MinIO, in a directory of each disk."""
+    with machine(tmp_path, "nas", 4, inner="" if is_coded else ".mys3d") as nas:
+        if not is_coded:
+            done("survive", "--no-erasure-coding", "--yes", "--no-wait", "--data", nas.node.data)
+        for disk in nas.disks[: ceil(4 * scale)]:
+            wait_until_healthy(nas.node, "can lose 2 disks")
+            nas.lose(disk, manner, WATCH_SECONDS)
+        print(f"naming, {manner}: {nas.polls_count} polls")
+
+
+@pytest.mark.parametrize(("manner", "number"), [("hung", 1), ("missing", 0), ("missing", 3), ("errors", 2)])
+def test_a_disk_that_comes_back_is_taken_into_service(tmp_path: Path, manner: Manner, number: int) -> None:
+    with machine(tmp_path, "nas", 4) as nas:
+        wait_until_healthy(nas.node, "can lose 2 disks")
+        nas.lose(nas.disks[number], manner, WATCH_SECONDS, is_kept=True)
+
+
+def test_the_rebuild_is_no_second_problem(tmp_path: Path) -> None:
+    with machine(tmp_path, "nas", 5) as nas:
+        wait_until_healthy(nas.node, "can lose 2 disks")
+        nas.lose(nas.disks[1], "errors", REBUILD_SECONDS)
+
+
+@pytest.mark.parametrize(("manner", "number"), [("errors", 0), ("unmounted", 1)])
+def test_another_machine_names_the_disk_and_its_node(tmp_path: Path, manner: Manner, number: int) -> None:
+    with ExitStack() as stack:
+        machines = [first := stack.enter_context(machine(tmp_path, "n1", 3))]
+        machines += [
+            stack.enter_context(machine(tmp_path, name, 3, first.node.ask("token")["token"])) for name in ("n2", "n3")
+        ]
+        disks = [disk for each in machines for disk in each.disks]
+        watched = replace(machines[1], disks=disks, asked=first.node)
+        wait_until_healthy(first.node, "can lose 1 node")
+        watched.lose(machines[1].disks[number], manner, WATCH_SECONDS)
