@@ -127,7 +127,9 @@ class Emptying:
                     placed.append((target, shard))
         await ports.shards.put(placed, queries.gc_epoch(ports.registry.view()))
         if self._is_unplanned(directory):
-            self._forget([at for at in shards if self._is_replaced(at, target)], unused)
+            view = ports.registry.view()
+            unnamed = [at for at in shards if queries.form_of(view, at.digest) is None]
+            self._forget([at for at in unnamed if self._is_replaced(at, target)], unused)
 
     def _roomiest(self) -> DirectoryId:
         """Raises Unavailable."""
