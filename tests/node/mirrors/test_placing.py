@@ -377,3 +377,15 @@ async def test_directories_and_mirrors_are_reported_with_their_classes(make_box,
         assert [each.disk_class for each in node.blobs.usage().directories] == ["hdd", "ssd"]
         assert [each.disk_class for each in node.ports.mirrors().each] == ["hdd", "ssd"]
     assert "".join(capfd.readouterr()).count("a path in node.disk_classes contains no directory") == 1
+
+
+async def test_a_failed_mirror_is_reported_while_a_leaving_disk_waits_for_it(make_box) -> None:
+    box = make_box(3)
+    async with box.running(cluster={"survive": 1}) as node:
+        await until(lambda: len(current(node)) == 2)
+        (spare,), (leaving,) = set(box.places) - current(node), current(node) - {box.places[0]}
+        async with node.placing._looking:
+            node.metadata.keeper.note_loss(spare, verbatim("it is full"))
+            assert not any(each.trouble for each in node.placing.report().each), "no mirror is missed"
+            await node.ports.disks.remove(str(leaving.parent))
+            assert [each.path for each in node.placing.report().each if each.trouble] == [str(spare)]
