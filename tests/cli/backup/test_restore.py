@@ -100,7 +100,7 @@ def test_the_registry_of_another_node_is_never_restored_over(mys3d: Any, backup:
 def test_the_advice_on_disks_fits_the_machine(
     survive: int, disks_count: int, words: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(restore.bootstrap, "disks_count", lambda _: disks_count)
+    monkeypatch.setattr(restore.bootstrap, "disks_count", lambda *_: disks_count)
     restore._advise_on_disks(config_of({"data": "new"}), survive)
     advice = capsys.readouterr().err
     assert words in advice and bool(advice) == bool(words)
