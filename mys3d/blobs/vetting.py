@@ -6,6 +6,8 @@ the operator may override. A directory that this node has had before needs no fu
 
 import os
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -18,7 +20,8 @@ from mys3d.blobs.roster import BLOBS, is_same_place
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.volume import list_volumes
 from mys3d.disks import devices
-from mys3d.errors import Reason, Rejected
+from mys3d.disks.backing import backing_of
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists, is_directory, nearest_existing
 from mys3d.messages import Message, Remedy
@@ -32,14 +35,15 @@ _NAMED_MAX: Final = 3  # entries in a message
 
 
 def vet(directories: BlobDirectories, given: Path, replaced: Path | None) -> NewDisk:
-    """Waits for the disk. Raises Rejected, OSError.
+    """Waits for the disk. Raises Rejected, Unavailable, OSError.
 
     A doubt comes before missing permissions: no one should be told to hand over an empty mount point.
     """
     disk = given.parent if given == replaced and given.name == BLOBS else given
     if os.path.isdir(disk) and not os.access(disk, os.R_OK | os.X_OK):
         raise _refusal(modes.why_unwritable(disk))
-    new = _examine(directories, given, replaced)
+    with _naming_container(given) if given == replaced else nullcontext():
+        new = _examine(directories, given, replaced)
     if not new.doubts:
         refuse_unwritable(Path(new.path))
     return new
@@ -51,6 +55,20 @@ def refuse_unwritable(folder: Path) -> None:
         # On a new disk, the metadata may belong beside the blobs.
         is_alone = folder.name == BLOBS and not exists(folder) and not _content(folder.parent)
         raise _refusal(modes.why_unwritable(folder.parent if is_alone else folder))
+
+
+@contextmanager
+def _naming_container(folder: Path) -> Iterator[None]:
+    """Add to the errors of an unreadable disk that a container still has it, also after the host has swapped it."""
+    try:
+        yield
+    except (OSError, Rejected) as error:
+        cause, is_refusal = message_of(error), isinstance(error, Rejected)
+        is_unreadable = not is_refusal or cause.is_a("disks.damaged-identity", "disks.damaged-identity-with-data")
+        if not is_unreadable or not backing_of(folder).is_held_by_container:
+            raise
+        why = Message("hosts.held-by-container", path=folder, cause=cause)
+        raise (_refusal(why) if is_refusal else Unavailable(why)) from error
 
 
 def _examine(directories: BlobDirectories, given: Path, replaced: Path | None) -> NewDisk:

@@ -25,6 +25,7 @@ class Backing(NamedTuple):
     inner_path: str = ""  # of the directory within its file system, which a bind mount does not change
     is_bind_mount: bool = False  # of a directory that the operator chose, so not a named volume
     misses_later_mounts: bool = False  # it is a private bind mount
+    is_held_by_container: bool = False  # it stays mounted here until a restart, whatever the host does with the disk
     is_on_system_disk: bool = False  # in a container: on that of the host
     is_mergerfs: bool = False  # it reports success for the sync of a directory, and does nothing
     lacks_barriers: bool = False  # its file system is mounted to send no flushes
@@ -54,12 +55,15 @@ def backing_of(real: Path, mounted: Path = devices.MOUNTED, system: Path = devic
     if mount is None:
         return Backing()
     drives = devices.drives_of_mount(mount, system)
-    is_bound = devices.is_bind_mount(mount, mounted) and not mount.root.match(_NAMED_VOLUME)
+    is_chosen = not mount.root.match(_NAMED_VOLUME)
+    is_bound, hosts_file = is_chosen and devices.is_bind_mount(mount, mounted), devices.mount_at(_HOSTS_FILE, mounted)
+    is_in_container = hosts_file is not None and hosts_file.point == _HOSTS_FILE
     return Backing(
         inner_path=str(devices.root_of(mount) / real.relative_to(mount.point)),
         is_bind_mount=is_bound,
         misses_later_mounts=is_bound and not mount.follows_host,
-        is_on_system_disk=mount.device == _system_device(mounted),
+        is_held_by_container=is_in_container and is_chosen and not mount.follows_host and mount.kind != "overlay",
+        is_on_system_disk=mount.device == _system_device(hosts_file),
         is_mergerfs=mount.kind == "fuse.mergerfs",
         lacks_barriers=not _WITHOUT_BARRIERS.isdisjoint(mount.options),
         unflushed_drives=tuple(drive.name for drive in drives if _is_unflushed_usb(drive)),
@@ -67,9 +71,8 @@ def backing_of(real: Path, mounted: Path = devices.MOUNTED, system: Path = devic
     )
 
 
-def _system_device(mounted: Path) -> str:
-    """Empty: the container's engine keeps its files elsewhere than on the root file system of the host."""
-    mount = devices.mount_at(_HOSTS_FILE, mounted)
+def _system_device(mount: devices.Mount | None) -> str:
+    """`mount` holds /etc/hosts. Empty: a container's engine keeps its files elsewhere than on the host's root."""
     is_of_system = mount is not None and (mount.point != _HOSTS_FILE or devices.root_of(mount).is_relative_to(_ENGINES))
     return mount.device if mount is not None and is_of_system else ""
 

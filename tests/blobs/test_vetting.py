@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from mys3d.blobs.identity import allow_shards, claim
+from mys3d.disks.backing import Backing
 from mys3d.errors import Reason, Rejected, Unavailable
 from tests.blobs.machine import CLUSTER, Machine, take_offline
 
@@ -40,6 +41,19 @@ async def test_what_belongs_to_others_is_refused_even_if_the_operator_insists(ma
         with pytest.raises(Rejected, match="is in service"):
             await blobs.disks.replace(machine.path("a"), machine.path("a"))
         assert list(machine.states()) == ["a", "b"]
+
+
+@pytest.mark.parametrize("is_held", [True, False])
+async def test_an_unreadable_disk_that_a_container_holds_needs_its_restart(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch, is_held: bool
+) -> None:
+    monkeypatch.setattr("mys3d.blobs.vetting.backing_of", lambda _: Backing(is_held_by_container=is_held))
+    async with machine.started("ab") as blobs:
+        take_offline(blobs.disks, machine.path("b"), "for the test")
+        (machine.folder("b") / "directory.json").write_text("{")
+        with pytest.raises(Rejected, match="damaged or unreadable") as refused:
+            await blobs.disks.replace(machine.path("b"), machine.path("b"))
+        assert ("until it is restarted" in str(refused.value)) == is_held
 
 
 async def test_a_likely_mistake_is_refused_unless_the_operator_insists(

@@ -138,5 +138,21 @@ def test_the_system_disk_of_the_host_is_known_by_the_files_of_the_engine(
     assert host.backing("/d/blobs", *mounts).binds_system_disk == binds_system_disk
 
 
+@pytest.mark.parametrize(
+    ("system", "mount", "is_held"),
+    [
+        (CONTAINER, "8:17 / /d rw -", True),
+        (CONTAINER, "8:17 / /d rw master:4 -", False),
+        (CONTAINER, "8:1 /var/lib/docker/volumes/d/_data /d rw -", False),
+        (CONTAINER, "8:17 / /other rw -", False),
+        (("1 0 8:1 / / rw - ext4 x rw",), "8:17 / /d rw -", False),
+    ],
+)
+def test_a_container_holds_a_disk_that_is_mounted_privately(
+    host: Host, system: tuple, mount: str, is_held: bool
+) -> None:
+    assert host.backing("/d/blobs", *system, f"3 1 {mount} ext4 x rw").is_held_by_container == is_held
+
+
 def test_without_tables_nothing_is_known(host: Host) -> None:
     assert host.backing("/d") == Backing()

@@ -146,11 +146,12 @@ def test_a_late_or_new_disk_needs_a_restart_if_each_is_mounted_by_itself(server:
 
     disk.fail()
     server.wait_for(8, "disk-offline")
-    must("stop", "s3")
     disk.unmount()
     disk.renew()
     give_to_node(disk.folder)
-    must("start", "s3")
+    refused = docker("exec", "s3", "mys3d", "disk", "replace", "/mnt/disk3", "--yes")
+    assert (bool(refused.returncode), "until it is restarted" in refused.stderr) == (True, True), refused.stderr
+    must("restart", "s3")
     server.wait_for(8, "disk-offline")
     assert "bind mount" not in server.say("disk", "replace", "/mnt/disk3", "--yes")
     server.wait_for(0)
