@@ -42,7 +42,7 @@ def vet(directories: BlobDirectories, given: Path, replaced: Path | None) -> New
     disk = given.parent if given == replaced and given.name == BLOBS else given
     if os.path.isdir(disk) and not os.access(disk, os.R_OK | os.X_OK):
         raise _refusal(modes.why_unwritable(disk))
-    with _naming_container(given) if given == replaced else nullcontext():
+    with _naming_container(given) if replaced in (given, given / BLOBS) else nullcontext():
         new = _examine(directories, given, replaced)
     if not new.doubts:
         refuse_unwritable(Path(new.path))
