@@ -1,11 +1,13 @@
 """An operator looks after nodes, disks and settings, by visible controls alone."""
 
+import shlex
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from selenium.webdriver import Chrome
+from selenium.webdriver.common.by import By
 
 from mys3d.limits import MIB
 from tests.browser.driving import Person, console_beside
@@ -70,6 +72,26 @@ def test_a_failed_disk_is_replaced(driver: Chrome, site: Site, loop_disk: Callab
     shutil.rmtree(first / "blobs", ignore_errors=True)  # now only the new disk has the objects
     machine.wait_until(lambda status: status["health"] == "degraded", "the first disk is missed")
     site.verify(machine)
+
+
+def test_under_locks_the_command_that_is_shown_replaces_a_failed_disk(
+    driver: Chrome, site: Site, loop_disk: Callable[[int], Path]
+) -> None:
+    first, second = (loop_disk(600 * MIB) for _ in range(2))
+    machine = site.machine()
+    machine.settings["MYS3D_SURVIVE"] = "1"
+    machine.serve("start", "--name", "box", "--bucket", BUCKET, "--blobs", f"{first}/blobs,{second}/blobs")
+    done("snapshot", "schedule", BUCKET, "--daily", "2", "--lock-daily", "2d", "--yes", "--data", machine.data)
+    shutil.rmtree(second / "blobs", ignore_errors=True)  # the node may add a file meanwhile
+    person = Operator(driver, machine)
+    person.sees(f"The disk {second} of box is out of service")
+    person.press("Nodes and disks")
+    person.press("Replace")
+    person.sees("the console may not do this")
+    person.check_accessibility()
+    command = driver.find_element(By.CSS_SELECTOR, "dialog[open] pre").text
+    done(*shlex.split(command)[1:], "--yes")
+    machine.wait_until(lambda status: status["health"] == "healthy", "healthy")
 
 
 def test_a_node_goes_into_maintenance_and_comes_back(person: Person) -> None:
