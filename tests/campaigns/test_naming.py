@@ -3,6 +3,8 @@
 Run by `make disks`, as root. Each disk is an ext4 of its own.
 """
 
+import shlex
+import subprocess
 from contextlib import ExitStack
 from dataclasses import replace
 from math import ceil
@@ -10,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.failing_disks import Manner, machine, wait_until_healthy
+from tests.system.failing_disks import Manner, machine, start, wait_until_healthy
 from tests.system.machines import done
 
 pytestmark = pytest.mark.campaign
@@ -37,6 +39,28 @@ def test_a_disk_that_comes_back_is_taken_into_service(tmp_path: Path, manner: Ma
     with machine(tmp_path, "nas", 4) as nas:
         wait_until_healthy(nas.node, "can lose 2 disks")
         nas.lose(nas.disks[number], manner, WATCH_SECONDS, is_kept=True)
+
+
+@pytest.mark.parametrize("manner", ["errors", "unmounted"])
+def test_a_disk_with_the_only_copies_is_rescued(tmp_path: Path, manner: Manner) -> None:
+    with machine(tmp_path, "nas", 2) as nas:
+        done("survive", "0", "--yes", "--data", nas.node.data)
+        disk = nas.disks[1]
+        disk.write_back()
+        disk.fail() if manner == "errors" else disk.detach()
+        nas.wait_until(disk, lambda problems: "Do not erase it" in str(problems), "status asks for the disk")
+        ((_, step),) = nas.problems(disk)
+        if manner == "errors":
+            assert "stop nas" in step
+            nas.node.stop()
+            disk.unmount()
+            disk.mount()
+            start(nas.node)
+        else:
+            subprocess.run(["mount", disk.image, disk.folder], check=True)  # the node still has it open
+            done(*shlex.split(step.split("`")[1])[1:], "--yes", "--no-wait")
+        nas.wait_until(disk, lambda problems: not problems, "the node is healthy again")
+        done("lost", "--data", nas.node.data)
 
 
 def test_the_rebuild_is_no_second_problem(tmp_path: Path) -> None:

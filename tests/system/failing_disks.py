@@ -78,11 +78,13 @@ class Watched:
             elif manner != "missing":
                 disk.fail() if manner == "errors" else disk.detach()
             step = self._watch(disk, _CAUSES[manner], seconds)
-        if disk.is_mounted:
+        if disk.is_mounted and is_kept:
             disk.unmount()
+        elif disk.is_mounted and not disk.try_unmount():  # the node keeps it open while it may need its shards
+            disk.detach()
         disk.mount() if is_kept else disk.renew()
-        for command in step.split("`")[1::2]:
-            done(*shlex.split(command)[1:], "--yes", "--no-wait")
+        (command,) = re.findall(r"`mys3d ([^`]*)`", step)
+        done(*shlex.split(command), "--yes", "--no-wait")
         self.wait_until(disk, lambda problems: not problems, "the node is healthy again")
 
     def _watch(self, disk: LoopDisk, cause: str, seconds: float) -> str:
@@ -94,10 +96,10 @@ class Watched:
                 return False
             begun.append(time.monotonic())
             ((words, step),) = problems
-            assert words.startswith(f"The disk {disk.folder} of {self.node.name} ") and cause in words, words
+            assert words.startswith(f"The disk {disk.folder} of {self.node.name} "), words
             assert not _JARGON.search(re.sub(r"--data \S+", "", words + step)), problems
             steps.append(step)
-            return begun[-1] - begun[0] >= seconds
+            return begun[-1] - begun[0] >= seconds and cause in words  # the node may first try to reopen its index
 
         self.wait_until(disk, has_lasted, f"status names {disk.folder}")
         return steps[-1]

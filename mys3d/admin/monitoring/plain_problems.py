@@ -31,10 +31,10 @@ _WAITING: Final = frozenset(
 _OF_CLUSTER: Final = frozenset(
     {"shards-unreadable", "shard-moves-blocked", "conversion-blocked", "survive-unmet", "survive-unmet-moving"}
 )
+# The steps for a disk that is not there, and for causes that need no other disk. Any other disk is exchanged.
+_MOUNTS: Final = {Failure.MISSING: "plain_problems.mount", Failure.FOREIGN: "plain_problems.mount-own"}
 _STEPS: Final = {
-    Failure.MISSING: "plain_problems.mount",
     Failure.BEHIND_BIND_MOUNT: "plain_problems.mount-on-host",
-    Failure.FOREIGN: "plain_problems.mount-own",
     Failure.NO_SPACE: "plain_problems.free-space",
     Failure.DENIED: "plain_problems.grant-access",
     Failure.REOPENING: "plain_problems.wait",
@@ -56,7 +56,7 @@ _CLAUSES: Final = {
     "status.rebalancing": "plain_problems.data-moving",
     "troubles.shards-checking": "plain_problems.data-unchecked",
 }
-_NEEDING: Final = ("status.clauses", "status.shards-need-disks", "status.shards-need-nodes")  # they contain clauses
+_WITH_CLAUSES: Final = ("status.clauses", "status.shards-need-disks", "status.shards-need-nodes")
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +107,7 @@ def plain_sentence(sentence: Message) -> Message:
     """Return the sentence of a status without the terms of erasure coding."""
     if sentence.id in _CLAUSES:
         return Message(_CLAUSES[sentence.id])
-    if not sentence.is_a(*_NEEDING) or sentence.find(*_CLAUSES) is None:
+    if not sentence.is_a(*_WITH_CLAUSES) or sentence.find(*_CLAUSES) is None:
         return sentence
     clauses, cause = sentence.values.get("clauses"), sentence.values.get("cause")
     if isinstance(clauses, tuple):
@@ -178,7 +178,9 @@ def _follows_from(problem: Problem, disk: _FailedDisk, failed: Sequence[_FailedD
 def _explain(disk: _FailedDisk, name: Message, caused: Sequence[Problem], status: ClusterStatus) -> Explanation:
     failure = failure_of(disk.directories[0].reason)
     what = Message(failure.value)
-    if not disk.is_offline:
+    if not disk.is_offline and _awaits_operator(disk.directories[0], failure):  # the cause may be of a former disk
+        text = Message("plain_problems.data-directory-out", path=disk.directories[0].metadata_path, disk=name)
+    elif not disk.is_offline:
         text = Message("plain_problems.metadata-out", disk=name, what=what)
     elif _works_otherwise(disk, failure):
         paths = tuple(map(given_path, disk.directories))
@@ -214,34 +216,40 @@ def _risks(disk: _FailedDisk, caused: Sequence[Problem], status: ClusterStatus) 
 
 
 def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
-    """`is_needed`: some objects have no other copy."""
-    record, first = disk.records[0], disk.directories[0]
+    """Return the step for the first directory. Once that is back, the others are on a disk that works.
+
+    `is_needed`: some objects have no other copy.
+    """
+    record, first, node = disk.records[0], disk.directories[0], disk.node.name
     if _is(disk, "disk-offline-until-restart"):
-        return Message("storage_problems.disk-offline-until-restart-remedy", node=disk.node.name)
-    paths = [given_path(each) for each in disk.directories if each.state == "offline"]
-    if not paths and failure in (Failure.MISSING, Failure.FOREIGN) and _is_apart(first):
-        paths = [first.metadata_path]  # only an operator lets the node fill an empty data directory
-    if not paths:
-        return Message(
-            "plain_problems.free-space-for-metadata" if failure is Failure.NO_SPACE else "plain_problems.wait"
-        )
-    step = _STEPS.get(failure, "plain_problems.exchange")
-    if is_needed and step in ("plain_problems.mount", "plain_problems.mount-own", "plain_problems.exchange"):
-        step = "plain_problems.rescue"
-    return Message(step, commands=tuple(_command(record, path) for path in paths), node=disk.node.name)
+        return Message("storage_problems.disk-offline-until-restart-remedy", node=node)
+    if not disk.is_offline:
+        if _awaits_operator(first, failure):
+            return Message("plain_problems.use-again", command=_command(record, first.metadata_path), node=node)
+        is_full = failure is Failure.NO_SPACE
+        return Message("plain_problems.free-space-for-metadata" if is_full else "plain_problems.wait")
+    shares_disk = _works_otherwise(disk, failure)
+    if failure in _STEPS:
+        step = _STEPS[failure]
+    elif is_needed:  # the node keeps such a disk open, so it cannot be unmounted for a repair
+        step = "plain_problems.rescue" if failure in _MOUNTS else "plain_problems.rescue-stopped"
+    else:
+        step = "plain_problems.use-again" if shares_disk else _MOUNTS.get(failure, "plain_problems.exchange")
+    return Message(step, command=_command(record, given_path(first), is_forced=shares_disk), node=node)
 
 
-def _is_apart(disk: DiskState) -> bool:
-    """True if the metadata is in a data directory that neither contains the blobs nor lies among them."""
+def _awaits_operator(disk: DiskState, failure: Failure) -> bool:
+    """True for a data directory beside the blobs, which the node does not fill by itself once it is empty."""
     blobs, metadata = PurePath(disk.path), PurePath(disk.metadata_path or disk.path)
-    return not blobs.is_relative_to(metadata) and not metadata.is_relative_to(blobs)
+    return failure is not Failure.NO_SPACE and not (blobs.is_relative_to(metadata) or metadata.is_relative_to(blobs))
 
 
-def _command(record: Problem, path: str) -> Message:
+def _command(record: Problem, path: str, *, is_forced: bool = False) -> Message:
+    """`is_forced`: the path is known to share its disk, which the command would otherwise refuse."""
     if not record.template.endswith("-elsewhere"):
-        return Message("plain_problems.command", path=path)
-    data = command_directory(record.values.get("data", "DIR"))
-    return Message("plain_problems.command-elsewhere", path=path, data=data)
+        return Message("plain_problems.forced-command" if is_forced else "plain_problems.command", path=path)
+    command = "plain_problems.forced-command-elsewhere" if is_forced else "plain_problems.command-elsewhere"
+    return Message(command, path=path, data=command_directory(record.values.get("data", "DIR")))
 
 
 def _reworded(problems: Sequence[Problem], status: ClusterStatus) -> Iterator[PlainProblem]:

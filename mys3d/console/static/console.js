@@ -106,7 +106,7 @@ document.addEventListener("keydown", (event) => {
 document.addEventListener("htmx:before:request", (event) => {
   const part = event.target;
   if (!part.matches?.("[hx-trigger^='every']")) return;
-  if (document.hidden || part.querySelector("dialog[open], :popover-open, form[aria-busy], :is(input, select, textarea):focus")) event.preventDefault();
+  if (document.hidden || part.querySelector("dialog[open], .cause[open], :popover-open, form[aria-busy], :is(input, select, textarea):focus")) event.preventDefault();
 });
 
 // "Back" must not show a secret again.

@@ -64,18 +64,19 @@ def test_a_failed_disk_with_shards_and_a_mirror_is_one_problem_with_its_drive():
     assert told(state) == [
         "The disk /d1 of n1 (WDC WD40EFRX, serial number WD-123) is out of service: reading or writing has failed. "
         "No data is lost, even if 1 more disk fails. "
-        "Unmount it, mount a new or repaired disk in its place, and run `mys3d disk replace /d1` on n1."
+        "Unmount it (with `umount --lazy` if it is busy), mount a new or repaired disk in its place, "
+        "and run `mys3d disk replace /d1` on n1."
     ]
 
 
-def test_the_directories_of_one_disk_are_one_problem_with_a_command_for_each():
+def test_the_directories_of_one_disk_are_one_problem():
     gone = [
         directory(path=path, disk="sdb", mount_point="/m b", offline=EIO) for path in ("/m b/x", "/m b/.mys3d/blobs")
     ]
     fields = machine(2, 2)
     (problem,) = told(one(1, fields | {"disk": disk(*fields["disk"].directories, *gone)}))
     assert problem.startswith("The disk /m b of n1 is out of service")
-    assert "`mys3d disk replace '/m b'`, `mys3d disk replace '/m b/x'` on n1." in problem
+    assert "run `mys3d disk replace '/m b'` on n1." in problem
 
 
 def test_two_failed_disks_are_two_problems_and_what_is_lost_makes_them_critical():
@@ -110,6 +111,7 @@ def test_a_directory_that_is_gone_does_not_make_its_working_disk_a_failed_one():
     first, second = fields["disk"].directories
     state = one(1, fields | {"disk": disk(replace(first, mount_point="/d1"), second, gone)})
     assert told(state)[0].startswith("The directory /d1/x on the disk /d1 of n1 is out of service")
+    assert told(failing(state))[0].endswith("Run `mys3d disk replace /d1/x --force` on n1.")
     states = {each.name: each.state for each in summary_of(status(state)).disks}
     assert states == {"/d1": "ok", "/d1/x": "offline", "/d2": "ok"}
 
@@ -127,14 +129,14 @@ def test_a_failed_data_directory_is_not_taken_for_the_disk_that_has_its_name_now
     [
         ("/d2/blobs/mirror", "[Errno 28] No space left on device", "Free some space on it. The node then copies"),
         ("/d2/blobs/mirror", EIO, "Wait a few minutes"),
-        ("/d2/data", "it is missing or empty", "`mys3d disk replace /d2/data`"),
+        ("/d2/data", EIO, "`mys3d disk replace /d2/data`"),
     ],
 )
 def test_a_disk_that_lacks_only_the_metadata_is_not_called_out_of_service(mirror, cause, step):
     fields = machine(2, 2)
     mirrors = Mirrors(2, (fields["mirrors"].each[0], Mirror(mirror, ("d2",), False, cause)))
     (problem,) = told(one(1, fields | {"mirrors": mirrors}))
-    assert problem.startswith("The disk /d2 of n1 has no current copy of the metadata") and step in problem
+    assert "disk /d2 of n1 has no current copy of the metadata" in problem and step in problem
 
 
 def test_other_problems_of_a_directory_name_its_disk_once():

@@ -101,4 +101,4 @@ async def test_a_button_without_a_form_is_answered_with_its_command(locked: Any)
 async def test_a_failed_disk_shows_its_step_and_keeps_the_error_among_its_details(locked: Any) -> None:
     for address in ("", "nodes"):
         assert ["disk", "replace", ODD] in commands_in(await locked.get(address))
-    assert "EIO" not in re.sub(r"<details>.*?</details>", "", (await locked.get("nodes")).html)
+    assert "EIO" not in re.sub(r"<details.*?</details>", "", (await locked.get("nodes")).html)
