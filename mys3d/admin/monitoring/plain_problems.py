@@ -139,10 +139,10 @@ def drive_names(drives: Sequence[Drive]) -> tuple[Message, ...]:
 
 def given_path(disk: DiskState) -> str:
     """Return the shortest path by which the disk commands know a directory."""
+    if not disk.holds_blobs:
+        return disk.path
     path = PurePath(mount_name("", disk.path))
-    return (
-        str(path.parent if path.name == BESIDE_MINIO and path.parent.name else path) if disk.holds_blobs else disk.path
-    )
+    return str(path.parent if path.name == BESIDE_MINIO and path.parent.name else path)
 
 
 def _failed_disks(status: ClusterStatus) -> Iterator[_FailedDisk]:
@@ -246,7 +246,8 @@ def _awaits_operator(disk: DiskState, failure: Failure) -> bool:
 
 def _command(record: Problem, path: str, *, is_forced: bool = False) -> Message:
     """`is_forced`: the path is known to share its disk, which the command would otherwise refuse."""
-    if not record.template.endswith("-elsewhere"):
+    may_be_elsewhere = record.template.endswith("-elsewhere") or record.template == "mirror-failed"
+    if not may_be_elsewhere:
         return Message("plain_problems.forced-command" if is_forced else "plain_problems.command", path=path)
     command = "plain_problems.forced-command-elsewhere" if is_forced else "plain_problems.command-elsewhere"
     return Message(command, path=path, data=command_directory(record.values.get("data", "DIR")))

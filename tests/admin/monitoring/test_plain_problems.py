@@ -129,7 +129,7 @@ def test_a_failed_data_directory_is_not_taken_for_the_disk_that_has_its_name_now
     [
         ("/d2/blobs/mirror", "[Errno 28] No space left on device", "Free some space on it. The node then copies"),
         ("/d2/blobs/mirror", EIO, "Wait a few minutes"),
-        ("/d2/data", EIO, "`mys3d disk replace /d2/data`"),
+        ("/d2/data", EIO, "`mys3d disk replace /d2/data --data /d1`"),
     ],
 )
 def test_a_disk_that_lacks_only_the_metadata_is_not_called_out_of_service(mirror, cause, step):
