@@ -178,6 +178,11 @@ def record_of(error: BaseException) -> Message | None:
     return error.args[0] if error.args and isinstance(error.args[0], Message) else None
 
 
+def own_message_of(error: BaseException) -> Message:
+    """The record of an error that this process has raised. One that has only text stays text."""
+    return record_of(error) or verbatim(str(error))
+
+
 def message_of(error: BaseException) -> Message:
     """The record that an error carries. One of ours that has only text came from a row or from another node."""
     from mys3d.messages.adapter import recognize, recognize_refusal
@@ -193,7 +198,7 @@ def message_of(error: BaseException) -> Message:
 
 def failure_at(node: str, error: Unavailable | Damaged) -> Message:
     """One node's part in a request that may still succeed, so the text of an older node is not looked up."""
-    return Message("status.on-node", node=node, cause=record_of(error) or verbatim(str(error)))
+    return Message("status.on-node", node=node, cause=own_message_of(error))
 
 
 def refusal_as_cause(refusal: Rejected) -> Message:

@@ -2,7 +2,8 @@
 
 import pytest
 
-from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, S3Error, Unavailable, message_of, own_message_of
+from mys3d.messages import Message, verbatim
 
 
 def test_there_are_five_kinds_and_none_is_another() -> None:
@@ -54,3 +55,10 @@ def test_damage_names_the_blob_and_the_node(node: str, where: str) -> None:
     error = Damaged(b"\xff" * 32, node, "checksum differs")
     assert (error.digest, error.node) == (b"\xff" * 32, node)
     assert str(error) == f"blob {'ff' * 32} on node {where} is damaged: checksum differs"
+
+
+def test_the_text_of_an_own_error_is_not_parsed() -> None:
+    record = Message("blobs.stalled")
+    assert own_message_of(Unavailable(record)) == record
+    assert own_message_of(Unavailable(str(record))) == verbatim(str(record))
+    assert message_of(Unavailable(str(record))) == record

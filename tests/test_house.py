@@ -157,6 +157,9 @@ def test_a_running_node_asks_only_its_local_disks_for_identity_and_class() -> No
 def test_the_drivers_of_disks_parse_no_sentence_and_no_job_branches_on_one() -> None:
     parsing = modules_outside_disks_with(r"messages\.adapter import")
     assert {name for name in parsing if name.startswith(("mys3d/blobs", "mys3d/consensus", "mys3d/node"))} == set()
+    drivers = ("mys3d/blobs", "mys3d/consensus", "mys3d/node/mirrors")
+    recognizing = {name for name in modules_outside_disks_with(r"\bmessage_of\b") if name.startswith(drivers)}
+    assert recognizing == set(), "message_of parses the text of an error: use own_message_of"
     assert {name for name in modules_outside_disks_with("has_wording") if name.startswith("mys3d/duties")} == set()
 
 

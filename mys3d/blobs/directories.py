@@ -36,7 +36,7 @@ from mys3d.disks.pools import size_and_free_bytes
 from mys3d.disks.spindles import Spindles
 from mys3d.disks.states import AWAITED, RETRIED, Event, State
 from mys3d.disks.status import Outages
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import Files
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
@@ -142,14 +142,14 @@ class BlobDirectories:
             except (Absent, IndexLost, NoRoom) as error:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
                 event = Event.OPEN_POSTPONED if _is_lack_of_files(error.__cause__) else Event.OPEN_FAILED
-                self.absent.report(folder.path, event, message_of(error))
+                self.absent.report(folder.path, event, own_message_of(error))
         await trio.to_thread.run_sync(_warn_of_system_disk, self.each, self.roster)
         _warn_of_additions(self.each, used)
         present = {directory.folder: directory.id for directory in self.each}
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
         except OSError as error:
-            raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
+            raise Unavailable(Message("blobs.roster-unwritable", cause=own_message_of(error))) from error
         left = await trio.to_thread.run_sync(self.roster.folders, configured)
         for path in [path for path in self.absent if all(folder.path != path for folder in left)]:
             self._end_absence(path)
@@ -165,7 +165,7 @@ class BlobDirectories:
         try:
             kept = self.roster.keep_left_out(configured) if keeps_left_out else []
         except OSError as error:
-            raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
+            raise Unavailable(Message("blobs.roster-unwritable", cause=own_message_of(error))) from error
         for path in kept:
             remedy = str(Message("blobs.remove-unlisted", path=path))
             log.warning("a directory with blobs is no longer named, and stays in use", folder=str(path), remedy=remedy)
@@ -184,14 +184,14 @@ class BlobDirectories:
             return self.open_directory(path, expected)
         except (OSError, IndexStuck) as error:
             if expected is None:
-                raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
+                raise Unavailable(Message("blobs.unusable", path=path, cause=own_message_of(error))) from error
             if _is_lack_of_files(error):
                 self._expected[path] = expected
-            raise Absent(Message("blobs.absent-unusable", cause=message_of(error))) from error
+            raise Absent(Message("blobs.absent-unusable", cause=own_message_of(error))) from error
         except Unavailable as error:
             if expected is None or isinstance(error, InUse):
                 raise
-            raise Absent(message_of(error)) from error
+            raise Absent(own_message_of(error)) from error
 
     def open_directory(self, path: Path, expected: bytes | None) -> Opened:
         """Waits for the disk. Raises Unavailable, OSError."""
@@ -270,7 +270,7 @@ class BlobDirectories:
     def refuse(self, folder: Path, event: Event, error: Exception) -> None:
         """Log and report that an absent directory cannot be opened again."""
         log.error("blobs.absent", folder=str(folder), why=str(error))
-        self.absent.report(folder, event, message_of(error))
+        self.absent.report(folder, event, own_message_of(error))
 
     def lineup(self) -> Lineup:
         """The directories in service now. One may fail in any thread: the listeners hear of it here at the latest."""
@@ -375,7 +375,7 @@ class BlobDirectories:
         except (Unavailable, OSError) as error:
             if _is_lack_of_files(error):
                 self._expected[path] = expected
-                self.absent.report(path, Event.OPEN_POSTPONED, message_of(error))
+                self.absent.report(path, Event.OPEN_POSTPONED, own_message_of(error))
             else:
                 self.refuse(path, Event.OPEN_FAILED, error)
             return

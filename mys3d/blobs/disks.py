@@ -23,7 +23,7 @@ from mys3d.blobs.vetting import check_rest, refuse_unwritable, vet
 from mys3d.blobs.writer import Writer
 from mys3d.config import BlobsFolder
 from mys3d.disks.states import Event
-from mys3d.errors import Reason, Rejected, Unavailable, message_of
+from mys3d.errors import Reason, Rejected, Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
@@ -142,7 +142,7 @@ class StoreDisks:
         except trio.TooSlowError as error:
             raise Unavailable(Message("blobs.not-responding", path=path)) from error
         except OSError as error:
-            raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
+            raise Unavailable(Message("blobs.unusable", path=path, cause=own_message_of(error))) from error
         if replaced is not None and (leaving := _serving_at(self._directories, replaced)) is not None:
             check_rest(self._directories, leaving, new)
         if new.doubts and not insists:
@@ -155,7 +155,7 @@ class StoreDisks:
             await trio.to_thread.run_sync(refuse_unwritable, folder.path)
             opened = await trio.to_thread.run_sync(directories.open_directory, folder.path, None)
         except OSError as error:
-            raise Unavailable(Message("blobs.unusable", path=folder.path, cause=message_of(error))) from error
+            raise Unavailable(Message("blobs.unusable", path=folder.path, cause=own_message_of(error))) from error
         new_id = opened[0].identity.directory_id
         try:
             marks = {new_id: False, **leaving}
@@ -254,7 +254,7 @@ async def _save(change: Callable[[], None]) -> None:
     try:
         await trio.to_thread.run_sync(change)
     except OSError as error:
-        raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
+        raise Unavailable(Message("blobs.roster-unwritable", cause=own_message_of(error))) from error
 
 
 def _serving_at(directories: BlobDirectories, folder: Path) -> BlobDirectory | None:

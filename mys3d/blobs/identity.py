@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 
 from mys3d.blobs.volume import list_volumes
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import exists, write_aside
 from mys3d.filesystem.format_numbers import format_in, renumber
 from mys3d.messages import Message
@@ -86,7 +86,7 @@ def refuse_in_use(folder: Path) -> None:
         try:
             fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError as error:
-            raise InUse(Message("blobs.in-use", path=folder, cause=message_of(error))) from error
+            raise InUse(Message("blobs.in-use", path=folder, cause=own_message_of(error))) from error
         finally:
             os.close(fd)
 
@@ -107,7 +107,7 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
         identity = Identity(bytes.fromhex(stored.cluster_id), bytes.fromhex(stored.directory_id), fd, marked)
     except BlockingIOError as error:
         os.close(fd)
-        raise InUse(Message("blobs.in-use", path=folder, cause=message_of(error))) from error
+        raise InUse(Message("blobs.in-use", path=folder, cause=own_message_of(error))) from error
     except OSError as error:
         os.close(fd)
         if error.errno in (errno.ENOLCK, errno.ENOTSUP, errno.ENOSYS):

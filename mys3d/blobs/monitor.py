@@ -16,7 +16,7 @@ from mys3d.blobs.identity import FILE, Identity
 from mys3d.blobs.index import IndexLost, IndexStuck
 from mys3d.disks.states import Event
 from mys3d.disks.status import Status
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 
 log = structlog.get_logger("mys3d.blobs")
@@ -46,7 +46,7 @@ class Monitor:
     def report_index(self, error: IndexLost) -> None:
         """Report an index that cannot be used until this directory is reopened."""
         event = Event.INDEX_STUCK if isinstance(error, IndexStuck) else Event.INDEX_LOST
-        self.status.report(event, Message("blobs.reopens-soon", cause=message_of(error)))
+        self.status.report(event, Message("blobs.reopens-soon", cause=own_message_of(error)))
 
     def report_error(self, error: OSError) -> Unavailable:
         """Report an error if the disk is at fault, and return the error to raise.
@@ -55,7 +55,7 @@ class Monitor:
         tried again.
         """
         if error.errno not in (*volume.FULL, *volume.SCARCE):
-            self.status.report(Event.IO_ERROR, message_of(error))
+            self.status.report(Event.IO_ERROR, own_message_of(error))
         what = "blobs.too-many-files" if error.errno in volume.SCARCE else "blobs.no-space"
         return Unavailable(self.offline or Message(what, path=self._folder, error=str(error)))
 
@@ -77,14 +77,14 @@ class Monitor:
                 os.pread(self._identity.lock_fd, 1, 0)
         except OSError as error:
             if error.errno not in (*volume.SCARCE, *volume.FULL, errno.EACCES, errno.EPERM):  # these prove nothing
-                self.report_fault(message_of(error))
+                self.report_fault(own_message_of(error))
 
     def is_present(self) -> bool:
         """False, and offline, if the directory was deleted or unmounted: its open files would still work."""
         try:
             self.check_present()
         except OSError as error:
-            self.report_fault(message_of(error))
+            self.report_fault(own_message_of(error))
         return self.offline is None
 
     def require_service(self) -> None:

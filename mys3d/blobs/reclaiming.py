@@ -16,7 +16,7 @@ from mys3d.blobs.index import NoRoom, Place
 from mys3d.blobs.scan import all_keys
 from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import UNSUPPORTED, Volume
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import sync_folder
 from mys3d.messages import Message
 
@@ -42,7 +42,7 @@ def remove_volumes(storage: VolumeStorage, numbers: Sequence[int]) -> None:
     except OSError as error:  # a power cut may bring a file back: no row names it then
         if error.errno not in (*volume.SCARCE, *volume.FULL):
             storage.monitor.report_fault(Message("blobs.removing-failed", error=str(error)))
-        raise Unavailable(Message("blobs.volume-stays", path=storage.folder, cause=message_of(error))) from error
+        raise Unavailable(Message("blobs.volume-stays", path=storage.folder, cause=own_message_of(error))) from error
     finally:
         storage.shelf.close_retired()
     with contextlib.suppress(NoRoom):  # the row of a volume that is gone does no harm

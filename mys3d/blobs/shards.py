@@ -23,7 +23,7 @@ from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.serving.reads import Reads
 from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.writer import Job, Writes
-from mys3d.errors import Damaged, Unavailable, message_of
+from mys3d.errors import Damaged, Unavailable, own_message_of
 from mys3d.messages import Message, clauses
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
@@ -314,7 +314,7 @@ async def _write(shares: dict[BlobDirectory, list[Job]]) -> list[Message]:
         if not isinstance(error, Unavailable):
             raise error
     silent = [_no_answer(directory) for directory, jobs in shares.items() if jobs[0].running]
-    return [*refusals, *map(message_of, writes.errors), *silent]
+    return [*refusals, *map(own_message_of, writes.errors), *silent]
 
 
 def _no_answer(directory: BlobDirectory) -> Message:

@@ -21,7 +21,7 @@ from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.volume import list_volumes
 from mys3d.disks import devices
 from mys3d.disks.backing import backing_of
-from mys3d.errors import Reason, Rejected, Unavailable, message_of
+from mys3d.errors import Reason, Rejected, Unavailable, own_message_of
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists, is_directory, nearest_existing
 from mys3d.messages import Message, Remedy
@@ -63,7 +63,7 @@ def _naming_container(folder: Path) -> Iterator[None]:
     try:
         yield
     except (OSError, Rejected) as error:
-        cause, is_refusal = message_of(error), isinstance(error, Rejected)
+        cause, is_refusal = own_message_of(error), isinstance(error, Rejected)
         is_unreadable = not is_refusal or cause.is_a("disks.damaged-identity", "disks.damaged-identity-with-data")
         if not is_unreadable or not backing_of(folder).is_held_by_container:
             raise

@@ -21,7 +21,7 @@ from mys3d.blobs.record import record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.storage import NewBlob
-from mys3d.errors import Damaged, Unavailable, message_of
+from mys3d.errors import Damaged, Unavailable, own_message_of
 from mys3d.messages import Message, clauses
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch
@@ -218,7 +218,7 @@ class Writer:
                 if not any(directory.offline is None for job in pending for directory in job.running):
                     if self._directories.lineup() is not lineup:  # a disk that was counted on has just failed
                         continue
-                    whys = [message_of(error) for error in writes.errors]
+                    whys = [own_message_of(error) for error in writes.errors]
                     whys += filter(None, (directory.offline for directory in self._directories.each))
                     raise Unavailable(clauses(whys) if whys else Message("blobs.none-in-service"))
                 with trio.move_on_after(limits.disk_stalled_look_seconds):

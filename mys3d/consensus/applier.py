@@ -20,7 +20,7 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.consensus.subscribers import Subscribers
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock
@@ -116,7 +116,7 @@ class Applier:
             except StoreDamaged:
                 raise
             except RowDamaged as error:
-                why = Message("metadata_disks.lost-row", index=self.raft.last_applied + 1, cause=message_of(error))
+                why = Message("metadata_disks.lost-row", index=self.raft.last_applied + 1, cause=own_message_of(error))
                 if not self.distrust(why, self.store.reader()):
                     raise StoreDamaged(why) from error
                 if self.raft.last_applied != before:  # a listener read the row, and the others were not called

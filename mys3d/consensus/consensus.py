@@ -38,7 +38,7 @@ from mys3d.consensus.ticker import Sync, Ticker
 from mys3d.consensus.timekeeper import Timekeeper
 from mys3d.consensus.transport import RaftTransport
 from mys3d.consensus.writer import own_thread
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.model.cluster_time import Reading
 from mys3d.model.names import LogIndex, NodeId, Term
@@ -243,7 +243,7 @@ class Consensus:
         return self._report_corruption(damage, None)
 
     def _report_corruption(self, damage: RowDamaged, rows: Reader | None) -> Unavailable:
-        if self._store.distrust(message_of(damage), rows):
+        if self._store.distrust(own_message_of(damage), rows):
             return Unavailable(Message("metadata_disks.row-damaged", error=str(damage)))
         self._stand_down(StoreDamaged(str(damage)))
         return StoreDamaged(str(damage))

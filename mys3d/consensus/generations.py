@@ -26,7 +26,7 @@ from mys3d.consensus.snapshot import SnapshotUnusable
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.consensus.store_readers import LiveReader, SnapshotReader
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import list_matching, require_mounted, sync_file, sync_folder
 from mys3d.messages import Message
 from mys3d.ports import SnapshotFile
@@ -211,7 +211,7 @@ class GenerationStore:
         try:
             require_mounted(self._files.path, FILE_NAME)
         except OSError as error:
-            raise Unavailable(Message("metadata_disks.unmounted", cause=message_of(error))) from error
+            raise Unavailable(Message("metadata_disks.unmounted", cause=own_message_of(error))) from error
 
     def receive(self, files: tuple[SnapshotFile, ...]) -> "Incoming":
         """Begin to receive a snapshot of these files. For a thread. Raises Unavailable: there is no space for it."""

@@ -15,7 +15,7 @@ from mys3d.blobs.compaction import Goal
 from mys3d.blobs.record import is_shard
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.verify import Bad
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 
 log = structlog.get_logger("mys3d.blobs")
@@ -41,7 +41,7 @@ async def compact(
             blocker = await directory.threads.run(compaction.blocker, storage, _current_goal(directory, goal), last)
     except Unavailable as error:  # no space, or offline: a later call tries again
         log.info("blobs.not_compacted", folder=str(storage.folder), why=str(error))
-        blocker = message_of(error)
+        blocker = own_message_of(error)
     finally:
         storage.copied_bytes = 0
     return storage.offline or blocker

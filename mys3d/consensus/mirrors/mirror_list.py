@@ -28,7 +28,7 @@ from mys3d.disks.stalls import Stall
 from mys3d.disks.states import Event
 from mys3d.disks.status import Status
 from mys3d.disks.threads import Results, Worker, in_background
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.registry.codec import RowDamaged
 
@@ -276,7 +276,7 @@ class _Abandoned(OSError):
 
 def cause_of(error: Exception) -> Message:
     """The record of an error for which a mirror is lost."""
-    return error.why if isinstance(error, _Abandoned) else message_of(error)
+    return error.why if isinstance(error, _Abandoned) else own_message_of(error)
 
 
 def _cause_of_job(mirror: Mirror, error: Exception) -> Message:

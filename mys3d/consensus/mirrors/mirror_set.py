@@ -27,7 +27,7 @@ from mys3d.consensus.store import spare_threads
 from mys3d.consensus.ticker import in_thread
 from mys3d.disks.spindles import Spindles
 from mys3d.disks.threads import Results, in_background
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.runtime.ticks import next_tick
 
@@ -102,7 +102,7 @@ class MirrorSet:
                 await _fill(filling)
             except (OSError, Unavailable, JournalDamaged) as error:
                 raise (TargetFailed if filling is not None and filling.is_fault_of_target(error) else Unavailable)(
-                    Message("metadata_disks.not-made", path=place.registry, cause=mirror.loss or message_of(error))
+                    Message("metadata_disks.not-made", path=place.registry, cause=mirror.loss or own_message_of(error))
                 ) from error
             finally:
                 await self._end_filling(mirror)

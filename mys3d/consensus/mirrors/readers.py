@@ -11,7 +11,7 @@ from typing import Final
 
 from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, cause_of, is_fault_of_disk
 from mys3d.consensus.store_readers import SnapshotReader
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message, verbatim
 
 Row = tuple[bytes, bytes]
@@ -67,7 +67,7 @@ class FailoverReader:
             if not _is_lost(self._mirrors, mirror, error):
                 raise
             if writes_count != self.writes_count:
-                raise Unavailable(Message("metadata_disks.scan-lost", cause=message_of(error))) from error
+                raise Unavailable(Message("metadata_disks.scan-lost", cause=own_message_of(error))) from error
         else:
             return
         yield from self.scan(*_rest(start, stop, row, reverse), reverse=reverse)

@@ -15,7 +15,7 @@ from mys3d.consensus.mirrors.mirror_list import INSTALLING, Mirror, MirrorList, 
 from mys3d.consensus.scratch import ScratchFile
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.disks.threads import in_background
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.ports import SnapshotFile
 from mys3d.registry.transaction import Reader
@@ -151,6 +151,6 @@ def _on(mirrors: MirrorList, mirror: Mirror, job: Callable[[], T]) -> T:
     except (OSError, StoreDamaged) as error:
         if is_fault_of_disk(error) and mirrors.lose(mirror, cause_of(error)):
             raise Unavailable(
-                Message("metadata_disks.mirror-lost", path=mirror.place.registry, cause=message_of(error))
+                Message("metadata_disks.mirror-lost", path=mirror.place.registry, cause=own_message_of(error))
             ) from error
         raise

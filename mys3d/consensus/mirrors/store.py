@@ -31,7 +31,7 @@ from mys3d.consensus.mirrors.snapshots import (
     scratch_of,
 )
 from mys3d.consensus.store_faults import StoreDamaged, StoreStalled, StoreStuck
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message, verbatim
 from mys3d.ports import SnapshotFile
 from mys3d.registry.memory import MemoryRows
@@ -291,7 +291,7 @@ class MirroredStore:
                 {mirror: error for mirror, error in errors.items() if not isinstance(error, StoreStalled)}
             )
         if not takers:
-            raise Unavailable(next(map(message_of, errors.values()), Message("metadata_disks.read-mirror-lost")))
+            raise Unavailable(next(map(own_message_of, errors.values()), Message("metadata_disks.read-mirror-lost")))
         return takers
 
     def _defer(self, mirror: Mirror, writes: Writes) -> None:

@@ -26,7 +26,7 @@ from mys3d.consensus.mirrors.mirror_set import Place
 from mys3d.disks.local import THIS_HOST, Host, LocalDisks
 from mys3d.disks.states import Event
 from mys3d.disks.status import Outages
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
 from mys3d.filesystem.own_files import own_in
 from mys3d.messages import Message
@@ -402,7 +402,7 @@ class Keeper:
             if error.errno in SCARCE:  # no fault of a disk
                 raise error
         for place, error in failed.items():
-            self.note_loss(place, message_of(error))
+            self.note_loss(place, own_message_of(error))
         return [place for place in places if place not in failed]
 
 

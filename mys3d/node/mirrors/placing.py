@@ -26,7 +26,7 @@ from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place, TargetFailed
 from mys3d.disks import devices
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.window import is_closed
-from mys3d.errors import Unavailable, message_of
+from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import sync_folder
 from mys3d.messages import Message
 from mys3d.node.mirror_lists import finding
@@ -448,19 +448,19 @@ class Placing:
         try:
             (error,) = await _in_time([partial(self._keeper.require_listed, path)])
             if error is not None:  # its disk was unmounted or exchanged since it was listed
-                why = Message("metadata_disks.not-made", path=path, cause=message_of(error))
+                why = Message("metadata_disks.not-made", path=path, cause=own_message_of(error))
                 if isinstance(error, FileNotFoundError):  # one that is only slow still has the list
                     await trio.to_thread.run_sync(self._keeper.unlist, path, why)
                 raise (Unavailable if error.errno in SCARCE else TargetFailed)(why) from error
             await self._mirrors.add(self._keeper.place_of(path))
             await self._unlist_exchanged()  # before this mirror counts
         except TargetFailed as error:
-            await trio.to_thread.run_sync(self._keeper.note_loss, path, message_of(error))
+            await trio.to_thread.run_sync(self._keeper.note_loss, path, own_message_of(error))
             raise
         except Unavailable as error:
             before = 0.0 if setback is None else setback.pause_seconds
             pause = next_delay(before, limits.mirror_placing_seconds, limits.mirror_again_seconds_max)
-            self._setback = _Setback(sources, message_of(error), pause, trio.current_time() + pause)
+            self._setback = _Setback(sources, own_message_of(error), pause, trio.current_time() + pause)
             raise
         finally:
             self._filling = None
