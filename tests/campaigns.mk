@@ -79,6 +79,9 @@ power-cuts: setup ## Cut the power of all nodes 50 times, and of one machine wit
 disks: setup ## Lose, replace and put back each disk of one machine, and grow to three machines (root)
 	@$(campaign) tests/campaigns/test_disks.py tests/campaigns/test_naming.py tests/campaigns/test_growth.py $(ARGS)
 
+disk-removal: setup ## Replace and remove working disks, on one to three machines and beside 0.13 (root)
+	@$(campaign) tests/system/test_disk_removal.py $(ARGS)
+
 spin-up: setup ## Let disks take 30 s to spin up, under load and with power cuts, and let one hang (root)
 	@$(campaign) tests/campaigns/test_spin_up.py $(ARGS)
 
