@@ -6,6 +6,7 @@ LIMIT: the drives below ZFS, loop devices and virtual disks are not seen, and ne
 Source: docs/decisions/0144-hosts-get-warnings.md.
 """
 
+import os
 import re
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -58,8 +59,9 @@ def backing_of(real: Path, mounted: Path = devices.MOUNTED, system: Path = devic
     is_chosen = not mount.root.match(_NAMED_VOLUME)
     is_bound, hosts_file = is_chosen and devices.is_bind_mount(mount, mounted), devices.mount_at(_HOSTS_FILE, mounted)
     is_in_container = hosts_file is not None and hosts_file.point == _HOSTS_FILE
+    inner_path = os.fsencode(devices.root_of(mount) / real.relative_to(mount.point))
     return Backing(
-        inner_path=str(devices.root_of(mount) / real.relative_to(mount.point)),
+        inner_path=inner_path.decode(errors="backslashreplace"),  # it goes into JSON, and a host may not use UTF-8
         is_bind_mount=is_bound,
         misses_later_mounts=is_bound and not mount.follows_host,
         is_held_by_container=is_in_container and is_chosen and not mount.follows_host and mount.kind != "overlay",

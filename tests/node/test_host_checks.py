@@ -11,7 +11,7 @@ from mys3d.admin.topology.greeting import greeting
 from mys3d.blobs import vetting
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.disks import devices
-from mys3d.disks.backing import Backing
+from mys3d.disks.backing import Backing, backing_of
 from mys3d.disks.local import Host
 from mys3d.node.mirror_lists import finding
 from mys3d.node.offline.doctor import advice_on_host
@@ -150,3 +150,14 @@ async def test_a_card_that_tiering_used_before_an_upgrade_stays_an_ssd_with_a_wa
     for disk_classes, warnings in (((), ["disk-class-unknown"]), (declared, [])):
         async with with_card.running(disk_classes=disk_classes) as node:
             assert (classes(node), kinds(node)) == (["hdd", "ssd"], warnings)
+
+
+async def test_a_node_runs_in_a_bind_mount_whose_source_is_not_named_in_utf_8(make_box, tmp_path, monkeypatch) -> None:
+    box, table = make_box(1), tmp_path / "mountinfo"
+    table.write_bytes(
+        b"1 0 8:1 / / rw - ext4 /dev/x rw\n2 1 8:2 /donn\xe9es %b rw - ext4 /dev/y rw\n" % bytes(box.root)
+    )
+    monkeypatch.setattr(Host, "backing_of", lambda _, real: backing_of(real, table))
+    async with box.running():
+        await box.put("key", b"written")
+    assert stamps.read_history(box.disks[0]).inner_paths[str(box.disks[0])].startswith("/donn")
