@@ -11,7 +11,7 @@ import trio
 
 from mys3d import limits
 from mys3d.health.reports import Reports
-from mys3d.health.space import usable_bytes, usable_for_copies
+from mys3d.health.space import as_reported, usable_bytes, usable_for_copies
 
 
 class RecentSpace:
@@ -25,7 +25,7 @@ class RecentSpace:
         """`is_small`: for objects that are too small to be erasure-coded. Raises Unavailable."""
         async with self._turn:
             if trio.current_time() >= self._fresh_until:
-                reports = await self._collect()
+                reports = as_reported(await self._collect())
                 self._large_bytes, self._small_bytes = usable_bytes(reports), usable_for_copies(reports)
                 self._fresh_until = trio.current_time() + limits.recent_space_seconds
             return self._small_bytes if is_small else self._large_bytes

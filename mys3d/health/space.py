@@ -13,8 +13,7 @@ from functools import lru_cache
 import msgspec
 
 from mys3d import limits
-from mys3d.disks.pools import separate_spaces, space_key
-from mys3d.duties.free_space import file_systems, headrooms_on
+from mys3d.duties.free_space import file_systems, headrooms_on, with_pools_once
 from mys3d.health.redundancy import disk_name
 from mys3d.health.reports import Reports
 from mys3d.health.states import Space
@@ -28,6 +27,7 @@ from mys3d.registry.usage import Census
 
 
 def space_of(reports: Reports, census: Census) -> Space:
+    reports = as_reported(reports)
     answers = reports.answers.values()
     dead_bytes = sum(directory.reclaimable_bytes for answer in answers for directory in answer.disk.directories)
     usable, reclaimable = usable_bytes(reports), dead_bytes + sum(each.garbage.bytes_count for each in answers)
@@ -42,6 +42,12 @@ def space_of(reports: Reports, census: Census) -> Space:
         buckets_count=len(census.buckets),
         objects_count=census.total.objects_count,
     )
+
+
+def as_reported(reports: Reports) -> Reports:
+    """Return the reports from which the free space that people see is computed. See `with_pools_once`."""
+    answers = {node: replace(each, disk=with_pools_once(each.disk)) for node, each in reports.answers.items()}
+    return reports if answers == reports.answers else replace(reports, answers=answers)  # it caches its figures
 
 
 def usable_bytes(reports: Reports) -> int:
@@ -106,7 +112,7 @@ def _free_for_copies(reports: Reports) -> int:
     partitions, partitions_count = reports.scheme.final_loads(), len(reports.layout.base)
     copies_count = reports.disk_copies_count
     disks = {node: answer.disk for node, answer in reports.answers.items() if partitions[node]}
-    devices = {node: {space_key(it) for it in disk.directories if not it.offline} for node, disk in disks.items()}
+    devices = {node: {each.device for each in disk.directories if not each.offline} for node, disk in disks.items()}
     by_host: dict[str, list[NodeId]] = defaultdict(list)
     for member in reports.members:
         by_host[member.addresses.peers.rpartition(":")[0]].append(member.id)
@@ -172,8 +178,7 @@ def rooms_of(usage: DiskUsage) -> dict[str, int]:
     if not usage.directories:
         return {"": usage.free_bytes}
     rooms: dict[str, int] = defaultdict(int)
-    staying = staying_of(usage)
-    for each in separate_spaces(file_systems(replace(usage, directories=staying))) if staying else ():
+    for each in file_systems(replace(usage, directories=staying)) if (staying := staying_of(usage)) else ():
         rooms[disk_name(each)] += each.room_bytes
     total_bytes = sum(rooms.values())
     allowed_bytes = min([total_bytes, *(max(0, each.spare_bytes) for each in staying if each.spare_bytes is not None)])
@@ -206,4 +211,5 @@ def _room(answer: NodeStatus, copies_count: int) -> int:
 
 def _shared_room(disk: DiskUsage, room: int) -> int:
     """The room of the file systems, which a configured capacity does not limit."""
-    return disk.free_bytes if any(each.spare_bytes is not None for each in disk.directories) else room
+    is_capped = any(each.spare_bytes is not None for each in disk.directories)
+    return sum(each.free_bytes for each in file_systems(disk)) if is_capped else room

@@ -1,11 +1,16 @@
 """The datasets of a ZFS pool each report its free space."""
 
-import pytest
+from dataclasses import replace
 
+import pytest
+from msgspec import structs
+
+from mys3d.admin.topology.plans import setup_of
+from mys3d.admin.topology.survive import protection_of
 from mys3d.disks.pools import size_and_free_bytes
-from mys3d.duties.free_space import room_bytes
-from mys3d.health.space import rooms_of
-from tests.reports import directory, disk
+from mys3d.duties.free_space import room_bytes, with_pools_once
+from mys3d.health.space import as_reported, rooms_of, usable_bytes
+from tests.reports import directory, disk, reports
 
 
 def two(names: tuple[str, str]) -> list:
@@ -32,4 +37,22 @@ def test_the_free_space_of_a_pool_counts_once(
 ) -> None:
     for directories in (two(names), two(names)[::-1]):
         assert size_and_free_bytes(directories) == (size_bytes, free_bytes)
-        assert room_bytes(disk(*directories)) == sum(rooms_of(disk(*directories)).values()) == room
+        usage = with_pools_once(disk(*directories))
+        assert room_bytes(usage) == sum(rooms_of(usage).values()) == room
+
+
+def test_datasets_with_quotas_refuse_no_import_plan_or_rebuild_that_fits() -> None:
+    sizes = {"size_bytes": 10**12, "free_bytes": 10**11, "room_bytes": 10**11, "disk": "zfs-tank"}
+    usage = disk(*(directory(path=f"/{n}", device=n, **sizes) for n in range(2)))
+    state = reports(1, n1={"disk": usage})
+    assert room_bytes(usage) == usable_bytes(state) == setup_of(state).usable_bytes == 2 * 10**11
+    assert usable_bytes(as_reported(state)) == protection_of(state).free_bytes == 10**11
+
+
+def test_nodes_with_datasets_of_one_pool_share_only_the_reported_space() -> None:
+    nodes = {f"n{n}": {"disk": disk(directory(device=n, disk="zfs-tank"))} for n in (1, 2)}
+    state = reports(2, **nodes)
+    state = replace(
+        state, members=tuple(structs.replace(it, addresses=state.members[0].addresses) for it in state.members)
+    )
+    assert usable_bytes(state) == 2 * usable_bytes(as_reported(state)) == 9 * 10**10

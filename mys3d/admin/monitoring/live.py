@@ -16,7 +16,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import Filling, Fullness, ServedRequests
 from mys3d.admin.handlers import handles
 from mys3d.auth.admission import member_called
-from mys3d.duties.free_space import room_bytes
+from mys3d.duties.free_space import room_bytes, with_pools_once
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.duties.monitoring.request_history import History, step_seconds
 from mys3d.errors import Unavailable
@@ -115,8 +115,8 @@ async def forecast(ports: Ports, steps: History, request: calls.Forecast) -> Ful
 
 async def _fullness(ports: Ports, steps: History) -> Fullness:
     """That of this node."""
-    disk, free = ports.blobs.usage(), room_bytes(ports.blobs.usage())
-    plan = queries.coding_plan(ports.registry.view())
+    disk = with_pools_once(ports.blobs.usage())
+    free, plan = room_bytes(disk), queries.coding_plan(ports.registry.view())
     is_alone = plan is not None and plan.nodes == {ports.node}
     for_shards = usable_for_shards(plan, {ports.node: disk}, {}) if is_alone else None
     raw_bytes = free * disk.copies_count

@@ -14,7 +14,7 @@ from mys3d.admin.topology.growth import joining_notes
 from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
 from mys3d.duties.duty import is_witness
 from mys3d.duties.erasure.planner import places_for_shards
-from mys3d.duties.free_space import headrooms_on
+from mys3d.duties.free_space import headrooms_on, with_pools_once
 from mys3d.duties.membership.layouts import nodes_of
 from mys3d.health import hosts
 from mys3d.health.drives import drive_problems
@@ -46,7 +46,7 @@ def _of_blobs(ports: Ports, *, are_separate: bool) -> tuple[Message, ...]:
     if is_witness(ports):
         return lines_of_a_witness(queries.members(view), queries.settings(view))
     is_alone = nodes_of(layout.base) | nodes_of(layout.target) == {ports.node}
-    usage, survive = ports.blobs.usage(), queries.settings(view).survive
+    usage, survive = with_pools_once(ports.blobs.usage()), queries.settings(view).survive
     if is_alone:
         settings = queries.settings(view)
         is_coding = settings.erasure_coding is ErasureCoding.ON

@@ -29,7 +29,7 @@ from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected
 from mys3d.health.reports import Reports, collect_reports, tolerance_of
-from mys3d.health.space import staying_of, usable_bytes, usable_for_copies
+from mys3d.health.space import as_reported, staying_of, usable_bytes, usable_for_copies
 from mys3d.messages import Message, Remedy
 from mys3d.model.names import NodeId
 from mys3d.placement.copies import copies_per_node, default_survive, mirrors_per_node
@@ -46,15 +46,15 @@ async def protection(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Prot
 
 
 def protection_of(reports: Reports) -> Protection:
-    setup, tolerance = setup_of(reports), tolerance_of(reports)
+    setup, tolerance, shown = setup_of(reports), tolerance_of(reports), as_reported(reports)
     return Protection(
         survive=reports.settings.survive,
         machines_count=len(setup.machines),
         disks_count=sum(map(len, setup.machines.values())),
         tolerance=tolerance,
         survives=describe_tolerance(tolerance),
-        usable_bytes=setup.usable_bytes,
-        free_bytes=usable_bytes(reports),
+        usable_bytes=setup_of(shown).usable_bytes,
+        free_bytes=usable_bytes(shown),
         progress=progress_of(reports, setup.machines),
         notes=tuple(_notes(reports, setup)),
         coding=reports.coding,
