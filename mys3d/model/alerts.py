@@ -67,8 +67,9 @@ def merged(*lists: Iterable[Alert]) -> dict[Key, Alert]:
     return {alert.key: alert for alert in kept[: limits.alerts_max]}
 
 
-def _version(alert: Alert) -> tuple[int, bool, bool, str]:
-    return alert.changed_at, not alert.is_resolved, alert.is_sent, alert.problem.text
+def _version(alert: Alert) -> tuple[int, bool, bool, str, str]:
+    """Release 0.13 passes an alert on without `part_of`, so the copy that has it wins."""
+    return alert.changed_at, not alert.is_resolved, alert.is_sent, alert.problem.text, alert.part_of
 
 
 def _is_over(alert: Alert) -> bool:

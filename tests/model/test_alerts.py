@@ -109,3 +109,9 @@ def test_paused_targets_are_sent_again_each_day(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(limits, "alert_reminder_seconds", 600)
     paused = Problem(Kind.TARGETS_PAUSED, Severity.WARNING, "", "Nothing is sent.", "", "Resume.")
     assert sorted(Sender().see(1300, paused, DOWN)) == ["+node-down", *["+targets-paused"] * 3]
+
+
+def test_a_part_stays_one_after_a_node_of_release_0_13_has_passed_it_on() -> None:
+    part = Alert(DOWN, "", 5, is_sent=True, part_of="/d of n2")
+    for first, second in permutations((part, replace(part, part_of=""))):
+        assert merged([first], [second]) == {part.key: part}
