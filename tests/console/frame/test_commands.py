@@ -13,6 +13,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import Act
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.console.frame.commands import command_for
+from mys3d.console.transfer import backups
 from mys3d.ports import Mirror, Mirrors
 from tests.cli.test_suggestions import fault_of
 from tests.console.grids import base_grid, make_grid
@@ -102,3 +103,12 @@ async def test_a_failed_disk_shows_its_step_and_keeps_the_error_among_its_detail
     for address in ("", "nodes"):
         assert ["disk", "replace", ODD] in commands_in(await locked.get(address))
     assert "EIO" not in re.sub(r"<details.*?</details>", "", (await locked.get("nodes")).html)
+
+
+async def test_the_command_for_a_schedule_of_another_node_says_that_it_moves_it(locked: Any, monkeypatch: Any) -> None:
+    async def schedules(_: Any) -> dict[str, Any]:
+        return {"usb": calls.BackupState("usb", "/usb", "ok", None, None, None, node="n3", every_seconds=3600)}
+
+    monkeypatch.setattr(backups, "_schedules", schedules)
+    page = await locked.get("backup-schedule?name=usb")
+    assert commands_in(page)[0][:4] == ["backup", "schedule", "set", "/usb"] and "use the console of n3" in page.text
