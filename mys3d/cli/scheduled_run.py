@@ -36,7 +36,7 @@ from mys3d.cli.failure import Exit
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import require_mounted
-from mys3d.messages import Message, verbatim
+from mys3d.messages import Message, clauses, verbatim
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Report, Result, Task, is_bucket
 from mys3d.node.backup_processes import Job, Update, empty
@@ -187,10 +187,7 @@ def _test(job: Job) -> Report:
         name = lock.name
     if place.get(name) is not None:
         notes.append(Message("backups.cannot-delete"))
-    detail = ""
-    for note in notes:
-        detail = str(Message("hosts.two-notes", first=verbatim(detail), second=note) if detail else note)
-    return Report(Result.SUCCEEDED, detail, mount=mount)
+    return Report(Result.SUCCEEDED, str(clauses(notes)), mount=mount)
 
 
 def _refuse_to_wait(other: str) -> NoReturn:

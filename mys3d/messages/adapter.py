@@ -15,7 +15,7 @@ from string import Formatter
 from typing import Final, NamedTuple
 
 from mys3d.messages.catalogue import all_entries, entries_about, entry_of
-from mys3d.messages.records import Message, Value, verbatim
+from mys3d.messages.records import Message, Value, clauses, verbatim
 
 _LENGTH_MAX: Final = 8192  # characters; longer texts are not ours
 _DEPTH_MAX: Final = 4  # messages inside messages
@@ -104,6 +104,11 @@ def recognize_with_advice(text: str) -> tuple[Message, Message]:
     """
     wrong, _, advice = text.partition(": ")
     return recognize(text).received_as(wrong), verbatim(advice)
+
+
+def recognize_clauses(text: str) -> Message:
+    """Return the record of messages that `clauses` has joined, and that have no semicolon of their own."""
+    return clauses(map(recognize, text.split("; "))).received_as(text) if "; " in text else recognize(text)
 
 
 def recognize_error(text: str) -> Message:

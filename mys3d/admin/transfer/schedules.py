@@ -18,7 +18,7 @@ from mys3d.duties.clock import schedule_time
 from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
+from mys3d.messages.adapter import recognize, recognize_clauses
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Attempt, Report, Result, Schedule, Task, first_time, is_bucket, is_url, mistake
 from mys3d.ports import Ports
@@ -83,8 +83,8 @@ async def _test_and_put(
     if wrong := PutSchedule(schedule, vault.generation).fault():
         raise Rejected(Reason.INVALID_COMMAND, wrong)
     report = await ports.backups.test(schedule, secret, allows_root_disk=allows_root_disk)
-    detail = recognize(report.detail)
     if report.result is not Result.SUCCEEDED:
+        detail = recognize(report.detail)
         raise Rejected(
             Reason.DESTINATION_UNFIT, Message("backups.destination-unfit", node=own_name(ports), cause=detail)
         )
@@ -92,7 +92,7 @@ async def _test_and_put(
     sealed = seal(vault, ports.entropy, schedule.name, secret)
     tested = replace(schedule, node=node, mount=report.mount, sealed_secret=sealed)
     await ports.registry.propose(PutSchedule(tested, vault.generation))
-    return replace(_changed(ports, schedule.name), note=detail)
+    return replace(_changed(ports, schedule.name), note=recognize_clauses(report.detail))
 
 
 @handles(calls.ListBackupSchedules)

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls
+from mys3d.console.frame.drawing import say
 from mys3d.errors import message_of
-from mys3d.messages import Message
+from mys3d.messages import Message, clauses
 from mys3d.model.schedules import Report, Result
 from mys3d.ports.backups import NoBackups
 from mys3d.remote.errors import Refused
@@ -115,3 +116,10 @@ async def test_fields_and_french_do_not_depend_on_the_english(root: Any, destina
             destination.report = Report(Result.FAILED, str(detail))
             refused = await root.post("set-backup-schedule", **form)
             assert (refused.field, words in refused.text) == (field, True), refused.text
+
+
+async def test_several_notes_about_a_destination_are_each_translated(visitor: Any, destination: Any) -> None:
+    notes = clauses([Message("backups.shared-disk", path="/usb"), Message("backups.cannot-delete")])
+    destination.report = Report(Result.SUCCEEDED, str(notes), mount="/mnt")
+    changed = await visitor.ask(calls.SetBackupSchedule("/usb"))
+    assert (str(changed.note), say("fr", changed.note)) == (str(notes), say("fr", notes))
