@@ -179,6 +179,7 @@ def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState
         disk_class=directory.disk_class,
         errors_count=directory.errors_count + directory.damages_count + directory.unreadable_volumes_count,
         metadata_path="" if mirror is None else mirror.path,
+        has_separate_registry=mirror is not None and len(mirror.disks) > 1,
         reason=recognize(directory.offline or (mirror.trouble if mirror is not None else "")),
     )
 
@@ -187,7 +188,7 @@ def _of_mirror(mirror: Mirror) -> DiskState:
     state: State = "offline" if mirror.trouble else "ok"
     disk, reason = next(iter(mirror.disks), ""), recognize(mirror.trouble)
     found = DiskState(mirror.path, disk, state, _metadata(mirror), False, reason=reason, disk_class=mirror.disk_class)
-    return msgspec.structs.replace(found, metadata_path=mirror.path)
+    return msgspec.structs.replace(found, metadata_path=mirror.path, has_separate_registry=len(mirror.disks) > 1)
 
 
 def _of_witness(disk: DiskState) -> DiskState:

@@ -80,6 +80,7 @@ class DiskState(msgspec.Struct, frozen=True):
     disk_class: str = ""  # "ssd" or "hdd"; empty: it is not known
     drives: tuple[Drive, ...] = ()  # when it last worked; empty: they are not known
     metadata_path: str = ""  # the directory that `metadata` is about
+    has_separate_registry: bool = False  # the registry of that directory lies on another disk
 
 
 def mount_name(mount_point: str, directory: str) -> str:

@@ -162,6 +162,9 @@ def survey_of(status: calls.ClusterStatus) -> Survey:
             if plain.disk is not None and part.severity is Severity.CRITICAL:  # more urgent, and it has its own end
                 text = Message("plain_problems.objects-unreadable", disk=plain.disk)
                 problems.append(_worded(part, text, verbatim(""), plain.explanation.remedy))
+            elif plain.disk is not None and part in plain.blocked:  # the disk's alert may have promised otherwise
+                text = Message("plain_problems.not-restored", disk=plain.disk)
+                problems.append(_worded(part, text, verbatim(""), plain.explanation.remedy))
             else:
                 problems.append(part)
                 parts[part.kind, part.subject] = str(plain.disk)

@@ -5,7 +5,7 @@ problem, which is as severe as the worst one in it. Like `summary`, this needs o
 Source: docs/decisions/0141-one-failure-is-one-problem.md.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import PurePath
@@ -52,7 +52,7 @@ _REWORDED: Final = {
 }
 _CLAUSES: Final = {
     "status.shards-missing": "plain_problems.data-missing",
-    "status.shards-unreadable": "plain_problems.data-unreadable",
+    "status.shards-unreadable": "troubles.unreadable",
     "status.rebalancing": "plain_problems.data-moving",
     "troubles.shards-checking": "plain_problems.data-unchecked",
 }
@@ -65,6 +65,7 @@ class PlainProblem:
     explanation: Explanation
     parts: tuple[Problem, ...] = ()  # further records that it stands for
     disk: Message | None = None  # the name of the disk that it is about
+    blocked: tuple[Problem, ...] = ()  # of `parts`: restoring has stopped, although enough disks remain
 
     @property
     def severity(self) -> Severity:
@@ -86,6 +87,11 @@ class _FailedDisk:
     def has_lost_blobs(self) -> bool:
         return any(each.state == "offline" and each.holds_blobs for each in self.directories)
 
+    @property
+    def is_ambiguous(self) -> bool:
+        """True if only metadata has failed that lies on two disks, so that this disk may be the healthy one."""
+        return not self.has_lost_blobs and self.directories[0].has_separate_registry
+
 
 def plain_problems(status: ClusterStatus) -> list[PlainProblem]:
     """Return the problems in the order of the status, which has the most urgent first."""
@@ -97,7 +103,9 @@ def plain_problems(status: ClusterStatus) -> list[PlainProblem]:
         parts = (*disk.records[1:], *(each for each in caused if each in rest))
         rest = [each for each in rest if each not in caused]
         name = disk_name(disk.node.name, disk.directories)
-        plain.append(PlainProblem(disk.records[0], _explain(disk, name, caused, status), parts, name))
+        blocked = (each for each in parts if each.template in _BLOCKED and not _is(disk, "disk-offline-needed"))
+        explanation = _explain(disk, name, caused, failed, status)
+        plain.append(PlainProblem(disk.records[0], explanation, parts, name, tuple(blocked)))
     places = {id(record): place for place, record in enumerate(status.problems)}
     plain += _reworded(rest, status)
     return sorted(plain, key=lambda each: min(places[id(record)] for record in (each.record, *each.parts)))
@@ -171,14 +179,25 @@ def _follows_from(problem: Problem, disk: _FailedDisk, failed: Sequence[_FailedD
     if not all(node.reachable for node in status.nodes):
         return False
     if template == "blobs-unfound":  # after fewer failures than the copies survive, it has another cause
-        return sum(each.has_lost_blobs for each in failed) >= status.copies.target * status.copies_per_node
+        return _may_have_all_copies(failed, status)
     return template in _OF_CLUSTER
 
 
-def _explain(disk: _FailedDisk, name: Message, caused: Sequence[Problem], status: ClusterStatus) -> Explanation:
+def _may_have_all_copies(failed: Sequence[_FailedDisk], status: ClusterStatus) -> bool:
+    """True if as many nodes as a blob has homes have each lost as many disks as it has copies there."""
+    counts = Counter(each.node.id for each in failed if each.has_lost_blobs)
+    return sum(count >= status.copies_per_node for count in counts.values()) >= status.copies.target
+
+
+def _explain(
+    disk: _FailedDisk, name: Message, caused: Sequence[Problem], failed: Sequence[_FailedDisk], status: ClusterStatus
+) -> Explanation:
     failure = failure_of(disk.directories[0].reason)
     what = Message(failure.value)
-    if not disk.is_offline and _awaits_operator(disk.directories[0], failure):  # the cause may be of a former disk
+    if disk.is_ambiguous:
+        path = disk.directories[0].metadata_path
+        text = Message("plain_problems.split-metadata-out", path=path, node=disk.node.name, what=what)
+    elif not disk.is_offline and _awaits_operator(disk.directories[0], failure):  # the cause may be of a former disk
         text = Message("plain_problems.data-directory-out", path=disk.directories[0].metadata_path, disk=name)
     elif not disk.is_offline:
         text = Message("plain_problems.metadata-out", disk=name, what=what)
@@ -188,7 +207,12 @@ def _explain(disk: _FailedDisk, name: Message, caused: Sequence[Problem], status
     else:
         text = Message("plain_problems.disk-out", disk=name, what=what)
     is_needed = any(each.severity is Severity.CRITICAL for each in caused) or _is(disk, "disk-offline-only-copy")
-    risks = [Message("storage_problems.disk-offline-only-copy-risk")] if is_needed else _risks(disk, caused, status)
+    if is_needed:
+        risks = [Message("storage_problems.disk-offline-only-copy-risk")]
+    elif disk.has_lost_blobs and not status.tolerance.disks_without_loss and _may_have_all_copies(failed, status):
+        risks = [Message("plain_problems.may-have-only-copy")]  # finding the lost objects takes a while
+    else:
+        risks = list(_risks(disk, caused, status))
     return Explanation(text, Message("plain_problems.risks", risks=tuple(risks)), _step(disk, failure, is_needed))
 
 
@@ -197,7 +221,12 @@ def _works_otherwise(disk: _FailedDisk, failure: Failure) -> bool:
     point = disk.directories[0].mount_point
     if point == "/" and failure is Failure.MISSING:
         return True
-    return bool(point) and any(each.mount_point == point and each.state != "offline" for each in disk.node.disks)
+    return bool(point) and any(each.mount_point == point and _is_in_service(each) for each in disk.node.disks)
+
+
+def _is_in_service(directory: DiskState) -> bool:
+    """A directory that fails while it is being removed keeps the state `leaving`."""
+    return directory.reason.is_empty if directory.state == "leaving" else directory.state != "offline"
 
 
 def _is(disk: _FailedDisk, template: str) -> bool:
@@ -223,6 +252,10 @@ def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
     record, first, node = disk.records[0], disk.directories[0], disk.node.name
     if _is(disk, "disk-offline-until-restart"):
         return Message("storage_problems.disk-offline-until-restart-remedy", node=node)
+    if disk.is_ambiguous:
+        if disk.is_offline or _awaits_operator(first, failure):
+            return Message("plain_problems.look-up", command=_command(record, first.metadata_path), node=node)
+        return Message("plain_problems.look-up-for-metadata")
     if not disk.is_offline:
         if _awaits_operator(first, failure):
             return Message("plain_problems.use-again", command=_command(record, first.metadata_path), node=node)

@@ -182,3 +182,48 @@ def test_alerts_keep_all_kinds_and_subjects_and_mark_the_parts():
 def test_every_template_that_is_named_exists():
     named = {*module._OF_METADATA, *module._RESTORING, *module._BLOCKED, *module._WAITING, *module._OF_CLUSTER}
     assert {*named, *module._REWORDED} - TEMPLATES.keys() == set()
+
+
+@pytest.mark.parametrize(
+    "state", [one(0, machine(1, out=[1])), one(1, machine(3, 2, out=[2, 3])), one(1, machine(4, 2, out=[3, 4]))]
+)
+def test_a_disk_that_may_have_the_only_copy_is_not_given_up_before_a_loss_is_found(state):
+    answer = state.answers["n1"]
+    state = failing(state, copies=replace(answer.copies, least_count=0))
+    disks = [each for each in told(state) if each.startswith("The disk")]
+    assert disks and all("only copy" in each and "Do not erase it" in each for each in disks)
+
+
+def test_failed_disks_of_one_machine_do_not_explain_the_loss_of_the_copies_on_others():
+    state = failing(reports(3, n1=machine(4, out=[2, 3, 4])), unfound=(Unfound(b"d" * 32, 1, 5),))
+    assert told(state)[0].startswith("Blobs without a good copy")
+
+
+def test_a_failed_directory_that_is_leaving_does_not_vouch_for_its_disk():
+    fields = machine(2, 2)
+    gone = [
+        directory(path=f"/m/{name}", disk="sdb", mount_point="/m", offline=EIO, is_leaving=name == "b") for name in "ab"
+    ]
+    (problem,) = told(one(1, fields | {"disk": disk(*fields["disk"].directories, *gone)}))
+    assert problem.startswith("The disk /m of n1 is out of service") and "--force" not in problem
+
+
+@pytest.mark.parametrize(("home", "label"), [("/d1", "/d1/blobs"), ("/home", "/home")])
+def test_a_failed_registry_disk_does_not_get_the_name_of_the_disk_with_the_data_directory(home, label):
+    fields, cause = machine(2, 2), "[Errno 5] Input/output error: '/nvme/registry/CURRENT'"
+    mirrors = Mirrors(2, (Mirror(home, (home[1:], "nvme0"), False, cause), fields["mirrors"].each[1]))
+    problem = told(one(1, fields | {"mirrors": mirrors, "disk_labels": {label: DiskLabel(home, (RED,))}}))[0]
+    assert problem.startswith(f"The metadata in {home} of n1, whose registry is on another disk, is out of service")
+    assert "WD-123" not in problem and "Unmount" not in problem and "--verbose" in problem
+
+
+def test_people_are_told_when_what_a_disk_held_can_no_longer_be_restored():
+    def heard(**progress) -> dict[tuple[str, str], str]:
+        survey = survey_of(status(failing(one(1, machine(3, 2, out=[3], blobs_lacking=5, **progress)))))
+        return {key: each.text for each in survey.problems if (key := (each.kind, each.subject)) not in survey.parts}
+
+    before, after = heard(), heard(obstacle="no room", is_stuck=True)
+    assert len(before) == 1
+    assert [after[key] for key in after.keys() - before.keys()] == [
+        "What the disk /d3 of n1 held cannot be restored on other disks now."
+    ]
