@@ -47,14 +47,15 @@ async def held_at(ports: ObjectPorts, node: NodeId, blobs: Sequence[BlobRef], to
 
 
 async def homes_holding(
-    ports: ObjectPorts, scheme: CopyScheme, blobs: Sequence[BlobRef], touch: GcEpoch
+    ports: ObjectPorts, scheme: CopyScheme, blobs: Sequence[BlobRef], touch: GcEpoch, *, skipped: NodeId | None = None
 ) -> dict[BlobRef, set[NodeId]]:
-    """Ask all final homes of all blobs at once."""
+    """Ask all final homes of all blobs at once, except the `skipped` one."""
     holders: dict[BlobRef, set[NodeId]] = {blob: set() for blob in blobs}
     questions: dict[NodeId, list[BlobRef]] = {}
     for blob in blobs:
         for node in scheme.final_homes(partition_of(blob.digest)):
-            questions.setdefault(node, []).append(blob)
+            if node != skipped:
+                questions.setdefault(node, []).append(blob)
 
     answers, _ = await ask_all(questions, lambda node: held_at(ports, node, questions[node], touch))
     for node, held in answers.items():

@@ -446,12 +446,15 @@ class DiskCopying:
         await self._work(lambda some: self._ports.disks.tidy(some, touch_max), blobs, limits.disk_move_rest_factor)
 
     async def _held_elsewhere(self, blobs: Sequence[BlobRef]) -> set[BlobRef]:
-        """Those that another machine confirms. None of them needs a second copy here, however new it is."""
+        """Those that another machine confirms. None of them needs a second copy here, however new it is.
+
+        This node is not asked: that would touch the other blobs in every epoch, so that they never grow old.
+        """
         ports, held = self._ports, set[BlobRef]()
         for batch in batches(blobs, limits.gc_questions_max, limits.disk_copy_bytes_max):
             epoch = queries.gc_epoch(ports.registry.view())
-            holders = await homes_holding(ports, present_copy_scheme(ports), batch, epoch)
-            held.update(blob for blob in batch if holders[blob] - {ports.node})
+            holders = await homes_holding(ports, present_copy_scheme(ports), batch, epoch, skipped=ports.node)
+            held.update(blob for blob in batch if holders[blob])
         return held
 
     def _postpone(self, partitions: Collection[Partition]) -> None:

@@ -7,8 +7,8 @@ import pytest
 from mys3d import limits
 from mys3d.model.names import GcEpoch
 from mys3d.ports import DiskCopies
-from mys3d.registry import queries
 from tests.blobs.machine import Machine, data_of, name_of, until
+from tests.duties.gc.test_collector import bump, epoch_of
 from tests.duties.repair import test_disk_copies
 from tests.duties.repair.test_disk_copies import COUNT, MakeGrid, running
 
@@ -19,7 +19,7 @@ async def test_with_two_machines_a_new_blob_leaves_a_removed_disk_once_the_other
     make_grid: MakeGrid, machine: Machine
 ) -> None:
     grid = await make_grid(2)
-    epoch = queries.gc_epoch(grid[0].ports.registry.view())
+    epoch = epoch_of(grid)
     async with machine.started("ab", 1) as blobs, running(grid, machine) as ports:
         await machine.put(0, epoch, disks_min=2)
         await blobs.disks.remove(machine.path("a"))
@@ -28,6 +28,21 @@ async def test_with_two_machines_a_new_blob_leaves_a_removed_disk_once_the_other
         await grid[1].blobs.put(name_of(0), [data_of(0)], epoch)
         await until(lambda: list(machine.states()) == ["b"])
         assert machine.holders(0) == ["b"]
+
+
+async def test_a_blob_that_the_other_machine_never_gets_can_still_be_collected(
+    make_grid: MakeGrid, machine: Machine
+) -> None:
+    """It was deleted while that machine was down. A question that touched it here would keep the disk forever."""
+    grid = await make_grid(2)
+    epoch = epoch_of(grid)
+    async with machine.started("ab", 1) as blobs, running(grid, machine) as ports:
+        await machine.put(0, epoch, disks_min=2)
+        await bump(grid)
+        await blobs.disks.remove(machine.path("a"))
+        await until(lambda: ports.copies.cause.is_a("plans.keeps-copies"))
+        await until(lambda: blobs.forget(name_of(0), epoch))
+        await until(lambda: list(machine.states()) == ["b"])
 
 
 async def test_a_removal_that_advances_does_not_back_off(
