@@ -132,8 +132,8 @@ class Emptying:
             self._forget([at for at in unnamed if self._is_replaced(at, target)], unused)
 
     def _roomiest(self) -> DirectoryId:
-        """Raises Unavailable."""
-        writable = [each for each in self._ports.blobs.usage().directories if each.is_writable]
+        """Raises Unavailable. A directory that is leaving is writable while the others are too few disks."""
+        writable = [each for each in self._ports.blobs.usage().directories if each.is_writable and not each.is_leaving]
         if not writable:
             raise Unavailable(Message("shards.no-room-for-deleted"))
         return max(writable, key=lambda each: each.room_bytes).id

@@ -1,7 +1,7 @@
 """A directory that is being removed loses its shards within one epoch, and only under every condition of the rule."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 import trio
@@ -16,6 +16,7 @@ from mys3d.model.digest import partition_of
 from mys3d.model.shards import Form, Goal, ShardAt, ShardPlace
 from mys3d.registry import coding_plans, queries
 from mys3d.registry.commands import DropCodingPlan, ReportShards, SetCodingGoal, SetForm
+from tests.blobs.memory_shards import MemoryDirectory
 from tests.coding import add_disks, content, delete, put_coded, rotating, set_plan
 from tests.duties.coded_grid import directory_of, plan_of, shards_of
 from tests.duties.gc.test_collector import epoch_of
@@ -164,6 +165,19 @@ async def test_the_shards_of_a_deleted_blob_move_to_another_disk_for_running_dow
     grid[0].blobs.shards.damage(damaged := removal.old_records()[0])
     del before[damaged.digest, damaged.number]
     assert (await removal.left_count(), shards_of(grid, 0, 1)) == (0, before)
+
+
+async def test_the_shards_of_a_deleted_blob_are_not_moved_to_a_disk_that_is_leaving(
+    removal: Removal, autojump_clock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Such a disk takes writes again after another one has failed, and by then it has the most room."""
+    grid, usage = removal.grid, MemoryDirectory.usage
+    directory_of(grid, 0).size_bytes = 2 * directory_of(grid, 0, 1).size_bytes
+    monkeypatch.setattr(MemoryDirectory, "usage", lambda each: replace(usage(each), is_writable=True))
+    await delete(grid, "cat.jpg")
+    await removal.plan_without_it()
+    await removal.start()
+    assert (await removal.left_count(), len(shards_of(grid, 0, 1))) == (0, 4)
 
 
 async def test_the_shards_of_a_blob_that_was_converted_back_go_once_its_homes_confirm_it(
