@@ -49,6 +49,8 @@ def check_disks(data: str | None, patterns: Sequence[str], as_json: bool) -> Exi
 def _named(data: str | None, patterns: Sequence[str]) -> list[Target]:
     if data is not None:
         raise click.UsageError("name either a node with --data, or directories")
+    if not all(patterns):
+        raise click.UsageError("expected the path of a directory, found an empty argument")
     refuse_profile(data)
     try:
         paths = [os.path.abspath(path) for pattern in patterns for path in expanded(pattern)]
@@ -64,7 +66,7 @@ def _of_node(directory: Path) -> tuple[list[Target], set[str]]:
     if not (directory / IDENTITY_NAME).exists():
         hint = "name the node's directory with --data DIR, or the directories to measure: mys3d doctor --disks PATH..."
         raise Failure(f"{directory} belongs to no node", hint, Exit.NOT_FOUND)
-    config, failed = config_of({"data": str(directory)}), set[str]()
+    config, failed = config_of({"data": str(directory)}), dict[str, str]()
     if (running := read_node(directory)) is not None:
         disks = (
             disk
@@ -72,9 +74,12 @@ def _of_node(directory: Path) -> tuple[list[Target], set[str]]:
             if node.name == running.name
             for disk in node.disks
         )
-        failed = {disk.path for disk in disks if disk.state in ("offline", "leaving") and not disk.reason.is_empty}
+        out = (disk for disk in disks if disk.state in ("offline", "leaving") and not disk.reason.is_empty)
+        failed = {disk.path: disk.mount_point for disk in out}
     classes = tuple((os.fsencode(path), name) for path, name in config.disk_classes)
-    return [Target(os.fsencode(path), markers, classes) for path, markers in marked_directories(config)], failed
+    points = tuple(os.fsencode(point) for point in failed.values() if point)
+    targets = [Target(os.fsencode(path), markers, classes, points) for path, markers in marked_directories(config)]
+    return targets, set(failed)
 
 
 def _measure_all(targets: Sequence[Target], failed: set[str]) -> dict[str, Measurement]:

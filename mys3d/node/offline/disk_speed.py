@@ -39,7 +39,7 @@ _BLOCK_BYTES: Final = 64 * limits.KIB  # a whole block on every file system, as 
 
 class Outcome(enum.StrEnum):
     MEASURED = "measured"
-    SAME_DISK = "same-disk"  # as a directory that was measured before
+    SAME_DISK = "same-disk"  # as a directory that was measured before, or is out of service
     OUT_OF_SERVICE = "out-of-service"  # by its running node
     NOT_MOUNTED = "not-mounted"
     SYSTEM_DISK = "system-disk"  # an empty directory on it, which may be a mount point
@@ -55,6 +55,7 @@ class Target(msgspec.Struct, frozen=True):
     path: bytes
     markers: tuple[str, ...] = ()  # it has one of these files while its disk is mounted; empty: none is known
     classes: tuple[tuple[bytes, str], ...] = ()  # as the operator has declared them
+    failed_points: tuple[bytes, ...] = ()  # the mount points of directories that their node has taken out of service
     known_disks: tuple[str, ...] = ()  # that are not measured again
 
 
@@ -112,7 +113,8 @@ def steps(target: Target) -> Iterator[Measurement]:
                 yield Measurement(refusal)
                 return
             yield (found := _described(folder, target))
-            if found.disk in target.known_disks:
+            is_failed = os.fsencode(devices.mount_of(folder.resolve())) in target.failed_points
+            if is_failed or found.disk in target.known_disks:
                 yield replace(found, outcome=Outcome.SAME_DISK)
                 return
             bytes_max = min(limits.speed_bytes_max, _room_bytes(folder) // limits.speed_room_divisor)

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from mys3d import limits
+from mys3d.blobs import identity
 from mys3d.blobs.space import reserve_bytes
 from mys3d.cli.failure import Exit
 from mys3d.limits import MIB
@@ -142,6 +143,22 @@ def test_each_disk_of_a_node_is_measured_once_unless_it_has_failed_or_is_missing
     assert (shown.exit_code, os.listdir(disks[1].folder)) == (Exit.FAILED, [])
     assert f"{folders[1]} was not measured: its disk is not mounted" in shown.stdout
     assert "not checked: that a sync survives a power cut" in shown.stderr
+
+
+def test_a_disk_that_is_out_of_service_is_not_measured_in_another_directory(new_disk: NewDisk, site: Site) -> None:
+    disks, n1 = [new_disk() for _ in range(2)], site.machine()
+    folders, n1.data = [disk.folder / "blobs" for disk in disks], disks[0].folder / "node"
+    n1.settings = {**n1.settings, "MYS3D_DATA": str(n1.data)}
+    n1.serve("start", "--blobs", ",".join(map(str, folders)))
+    (folders[0] / identity.FILE).unlink()
+    n1.wait_until(lambda status: any(each["state"] == "offline" for each in status["nodes"][0]["disks"]), "it fails")
+    assert outcomes(checked("--data", n1.data)[1]) == ["out-of-service", "measured"]
+    n1.stop()
+
+
+def test_an_empty_argument_does_not_stand_for_the_working_directory() -> None:
+    """It is usually a variable of the shell that is not set."""
+    assert typed("doctor", "--disks", "").exit_code == Exit.USAGE
 
 
 @pytest.mark.parametrize("words", [["/mnt/disk1"], ["--disks", "--files"], ["--disks", "--data", "/a", "/b"]])
