@@ -361,9 +361,6 @@ def _emptying(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Messa
 
 
 def _removal_blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
-    for each in answer.disk.directories:
-        if each.is_leaving and each.offline:
-            yield Message("plans.failed-while-leaving", node=name, path=each.path)
     if _lacks_majority(reports, answer):
         yield Message("plans.needs-majority", node=name)
     elif answer.coding.emptying_obstacle:

@@ -60,12 +60,6 @@ def test_second_copies_wait_for_the_other_machine():
     assert shown(leaving(reports(2, voters=(1,), down=(2,), n1=fields), blobs_count=1)) == ([], ["plans.node-down"])
 
 
-def test_a_disk_that_has_failed_meanwhile_needs_the_operator():
-    state = leaving(one(1, machine(2, 2)), offline="EIO")
-    assert shown(state) == ([], ["plans.failed-while-leaving"])
-    assert str(removal_progress(state).obstacles[0]).endswith(f"mys3d disk remove {PATH}")
-
-
 def test_an_empty_disk_waits_for_its_mirror_and_is_blocked_if_no_other_disk_takes_that():
     fields = machine(2, 2, obstacle=str(Message("plans.keeps-mirror", path=PATH)))
     mirrors = (Mirror("/d1", ("d1",), True, ""), Mirror(f"{PATH}/mirror", ("old",), True, ""))

@@ -44,9 +44,9 @@ async def test_each_disk_is_shown_with_its_state_and_its_next_step(root: Any, cl
 async def test_what_the_removal_of_a_disk_waits_for_is_shown(root: Any, cluster: Any) -> None:
     assert "Disk removal" not in (await root.get("map")).text
     working = directory(path="/d2", device=2, is_leaving=True)
-    cluster[0].blobs.usage = lambda: disk(directory(), working, directory(path="/d3", offline="EIO", is_leaving=True))
+    cluster[0].blobs.usage = lambda: disk(directory(), working)
     text = (await root.get("map")).text
-    assert all(words in text for words in ("Disk removal", "n1 empties a disk", "mys3d disk remove /d3")), text
+    assert all(words in text for words in ("Disk removal", "n1 empties a disk")), text
 
 
 async def test_a_witness_is_added_with_its_own_command_and_shown_as_such(root: Any, cluster: Any) -> None:

@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from mys3d import limits
+from mys3d.messages import verbatim
 from mys3d.model.names import GcEpoch
 from mys3d.ports import DiskCopies
 from tests.blobs.machine import Machine, data_of, name_of, until
@@ -66,3 +67,11 @@ async def test_a_removal_that_advances_does_not_back_off(
         await blobs.disks.remove(machine.path("a"))
         await until(lambda: list(machine.states()) == ["b"])
         assert not overtaken
+
+
+async def test_a_disk_that_fails_during_its_removal_is_reported_like_any_failed_disk(machine: Machine) -> None:
+    async with machine.started("ab", 1) as blobs:
+        await blobs.disks.remove(machine.path("a"))
+        machine.directory("a").monitor.report_fault(verbatim("it has failed"))
+        found = blobs.usage().directories[0]
+        assert (found.is_leaving, found.offline) == (False, "it has failed")
