@@ -17,8 +17,8 @@ from mys3d.model.shards import Form, Goal, ShardAt, ShardPlace
 from mys3d.registry import coding_plans, queries
 from mys3d.registry.commands import DropCodingPlan, ReportShards, SetCodingGoal, SetForm
 from tests.blobs.memory_shards import MemoryDirectory
-from tests.coding import add_disks, content, delete, put_coded, rotating, set_plan
-from tests.duties.coded_grid import directory_of, plan_of, shards_of
+from tests.coding import add_disks, content, delete, put_coded, put_copies, rotating, set_plan
+from tests.duties.coded_grid import directory_of, plan_of, shards_of, wipe
 from tests.duties.gc.test_collector import epoch_of
 from tests.grid import Grid
 
@@ -165,6 +165,36 @@ async def test_the_shards_of_a_deleted_blob_move_to_another_disk_for_running_dow
     grid[0].blobs.shards.damage(damaged := removal.old_records()[0])
     del before[damaged.digest, damaged.number]
     assert (await removal.left_count(), shards_of(grid, 0, 1)) == (0, before)
+    shards = grid[0].blobs.shards
+    assert {shards.touched(each.at) for each in shards.records_of(BLOB.digest)} == {epoch_of(grid)}
+
+
+async def upload_again(removal: Removal) -> None:
+    await put_copies(removal.grid, "dog.jpg", DATA)
+
+
+async def lose_the_moved_shards(removal: Removal) -> None:
+    wipe(removal.grid, 0, 1)
+
+
+@pytest.mark.parametrize("event", [use_the_shards, plan_with_it, upload_again, lose_the_moved_shards])
+async def test_a_move_does_not_count_if_the_old_shards_may_be_needed_again(
+    removal: Removal, autojump_clock, monkeypatch: pytest.MonkeyPatch, event: Callable[[Removal], Awaitable[None]]
+) -> None:
+    grid, shards, moves = removal.grid, removal.grid[0].blobs.shards, []
+    put = shards.put
+
+    async def overtaken(placed, touch):
+        await put(placed, touch)
+        moves.append(len(placed))
+        await event(removal)
+        monkeypatch.setattr(grid[0].ports.registry, "barrier", trio.sleep_forever)  # there is no second pass
+
+    await delete(grid, "cat.jpg")
+    await removal.plan_without_it()
+    monkeypatch.setattr(shards, "put", overtaken)
+    await removal.start()
+    assert (await removal.left_count(), moves) == (4, [4])
 
 
 async def test_the_shards_of_a_deleted_blob_are_not_moved_to_a_disk_that_is_leaving(
