@@ -4,7 +4,7 @@ A named blob is complete in its form: each of its places has synced its record a
 destroyed still counts here; `coded_rounds` looks at what is really left. A record of a named blob is dropped only in an
 epoch in which all wanted places have confirmed theirs, and no record within two epochs of its own confirmation.
 A directory that is leaving, and that the plan does not name, need not wait for these epochs if the blob is named, or if
-another directory of its node has that very shard.
+another directory of its node has that very shard, confirmed no earlier.
 """
 
 from collections import Counter
@@ -162,11 +162,11 @@ class CodedLaws(MachineLaws):
         directories = {each.name: each for each in node.node.blobs.directories} if node.node else {}
         is_leaving = at.directory in directories and directories[at.directory].is_leaving
         is_emptied = is_leaving and (plan is None or at.directory not in plan.directories)
-        is_moved = is_emptied and any((other, record[1]) in self.written for other in directories)
+        others = self.written.intersection((other, record[1]) for other in directories)
+        is_moved = any(self.touches.get(other, 0) >= touch for other in others)
         self.counts["shards taken off a leaving disk"] += is_emptied
-        if form is None and is_moved:
-            return
-        self._check_drop(node, at.digest, record[1], GcEpoch(0) if is_emptied and form is not None else touch)
+        is_early = is_emptied and (form is not None or is_moved)
+        self._check_drop(node, at.digest, record[1], GcEpoch(0) if is_early else touch)
 
     def _check_drop(self, node: SimulatedNode, digest: Digest, key: Key, touch: GcEpoch) -> None:
         epoch = queries.gc_epoch(node.rows())
