@@ -5,6 +5,7 @@ Run by `make disks`, as root. Each disk is an ext4 of its own.
 
 import shlex
 import subprocess
+import time
 from contextlib import ExitStack
 from dataclasses import replace
 from math import ceil
@@ -12,7 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.failing_disks import Manner, machine, start, wait_until_healthy
+from mys3d import limits
+from tests.system.failing_disks import BUCKET, KEYS, Manner, machine, start, wait_until_healthy
 from tests.system.machines import done
 
 pytestmark = pytest.mark.campaign
@@ -61,6 +63,23 @@ def test_a_disk_with_the_only_copies_is_rescued(tmp_path: Path, manner: Manner) 
             done(*shlex.split(step.split("`")[1])[1:], "--yes", "--no-wait")
         nas.wait_until(disk, lambda problems: not problems, "the node is healthy again")
         done("lost", "--data", nas.node.data)
+
+
+def test_a_quiet_node_does_not_blame_the_disk_that_its_dead_mirror_was_to_fill(tmp_path: Path) -> None:
+    """A quiet node does not look at its mirrors, so a read finds the failure while the dead mirror is still in use."""
+    with machine(tmp_path, "nas", 4) as nas:
+        wait_until_healthy(nas.node, "can lose 2 disks")
+        hour = (time.gmtime().tm_hour + 12) % 24
+        nas.node.ask("settings", maintenance_window=f"{hour:02}:00-{hour:02}:30 UTC")
+        time.sleep(limits.quiet_after_seconds + 5)
+        nas.disks[0].fail()
+        for number in range(4):
+            nas.node.client(*KEYS.values()).get_object(Bucket=BUCKET, Key=f"{number}-600000")["Body"].read()
+        filled = f"mirrored to another disk' path='{nas.disks[3].folder}"
+        nas.wait_until(nas.disks[0], lambda _: filled in nas.node.output(), "the fourth disk has the metadata")
+        assert "no mirror was made" not in "".join(
+            line for line in nas.node.output().splitlines() if "out of service" in line
+        )
 
 
 def test_the_rebuild_is_no_second_problem(tmp_path: Path) -> None:
