@@ -48,12 +48,12 @@ from mys3d.node.mirror_lists.lists import Evidence
 from mys3d.ports.chains import Receipt, Result
 from mys3d.registry import apply, bodies, carried, coding_plans, forms, objects, snapshot_rows, snapshots, versions
 from mys3d.registry.commands import AppendObject, ReportShards
-from tests.simulation import combined_mutants, partitions
+from tests.simulation import combined_mutants, partitions, removal_mutants
 from tests.simulation.drives import Drive
 from tests.simulation.files import Disk, File, Folder
 from tests.simulation.planting import MUTANTS, Mutant, mutant
 
-__all__ = ["FUZZ", "MUTANTS", "Mutant", "combined_mutants"]
+__all__ = ["FUZZ", "MUTANTS", "Mutant", "combined_mutants", "removal_mutants"]
 
 FUZZ = "raft fuzz"
 DROP_TEST = "tests/duties/gc/test_surplus.py::test_each_condition_keeps_a_copy_that_a_bug_in_it_drops"

@@ -117,7 +117,13 @@ async def plan_with_it(removal: Removal) -> None:
     await set_plan(removal.grid, rotating(removal.places[:3], 12), 1)
 
 
-@pytest.mark.parametrize("event", [use_the_shards, plan_with_it])
+async def delete_the_object(removal: Removal) -> None:
+    """A download may still need its shards, so they have to be moved instead."""
+    await delete(removal.grid, "cat.jpg")
+    removal.grid[0].ports.registry.barrier = trio.sleep_forever  # there is no second pass
+
+
+@pytest.mark.parametrize("event", [use_the_shards, plan_with_it, delete_the_object])
 async def test_an_answer_does_not_count_if_the_shards_may_be_needed_again(
     removal: Removal, autojump_clock, monkeypatch: pytest.MonkeyPatch, event: Callable[[Removal], Awaitable[None]]
 ) -> None:
