@@ -119,7 +119,7 @@ class Emptying:
 
     async def _move(self, directory: DirectoryId, shards: Sequence[ShardAt], unused: Set[ShardAt]) -> None:
         """Raises Unavailable. A damaged shard is of no use to anyone, and is not moved."""
-        ports, target = self._ports, self._roomiest()
+        ports, target = self._ports, self._with_most_room()
         placed: list[Placed] = []
         for at in shards:
             with suppress(Damaged):
@@ -131,7 +131,7 @@ class Emptying:
             unnamed = [at for at in shards if queries.form_of(view, at.digest) is None]
             self._forget([at for at in unnamed if self._is_replaced(at, target)], unused)
 
-    def _roomiest(self) -> DirectoryId:
+    def _with_most_room(self) -> DirectoryId:
         """Raises Unavailable. A directory that is leaving is writable while the others are too few disks."""
         writable = [each for each in self._ports.blobs.usage().directories if each.is_writable and not each.is_leaving]
         if not writable:

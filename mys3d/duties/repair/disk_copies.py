@@ -83,8 +83,8 @@ class DiskCopying:
         self._waiting_for = ""  # before a removal can end
         self._retry_at, self._retry_seconds = NEVER, limits.disk_retry_seconds_min  # on the clock of trio
         self._is_polling = False
-        self._leaving_before = math.inf  # `_leaving_count` at the last retry since the disks have changed
-        self._unshared: Final[set[Partition]] = set()  # with a second copy that the other machine has not confirmed
+        self._left_at_last_retry = math.inf  # `_leaving_count` then; infinite after a change of the disks
+        self._unconfirmed: Final[set[Partition]] = set()  # with a second copy that the other machine has not confirmed
         self._bytes_most = 0  # that the running round had to copy and move
         self.duty: Final = Duty(ports, "disk-copies", self._look, self._rest_seconds)
         ports.disks.subscribe_suspicions(self._on_suspicion)
@@ -149,7 +149,7 @@ class DiskCopying:
             self._swept.clear()
             self._ports.space_need.forget()
             self._possible_count = self._ports.blobs.usage().copies_count
-            self._retry_seconds, self._obstacle, self._leaving_before = limits.disk_retry_seconds_min, "", math.inf
+            self._retry_seconds, self._obstacle, self._left_at_last_retry = limits.disk_retry_seconds_min, "", math.inf
             self._unblock()
         for each in self._known if partition is None else [partition]:
             known = self._known[each]
@@ -208,7 +208,7 @@ class DiskCopying:
 
     async def _retry(self) -> None:
         """Surplus copies that could not be dropped at once wait for the maintenance window."""
-        self._leaving_before = self._leaving_count()
+        self._left_at_last_retry = self._leaving_count()
         drops_wait = await must_wait(self._ports, Timing.FREES_SPACE)
         waiting = [p for p, k in self._known.items() if k.is_untidy and not (k.may_tidy or k.bytes_moving)]
         self._unblock()
@@ -240,7 +240,7 @@ class DiskCopying:
         finally:
             self._report()
         now = trio.current_time()
-        if not 0 < self._leaving_count() < self._leaving_before:
+        if not 0 < self._leaving_count() < self._left_at_last_retry:
             rest = min(limits.disk_retry_rest_factor * (now - began), limits.disk_retry_rest_seconds_max)
             self._retry_at = max(self._retry_at, now + rest)
         elif self._retry_at != NEVER:  # a removal that advances does not back off
@@ -429,11 +429,11 @@ class DiskCopying:
     async def _tidy(self, partitions: Sequence[Partition], touch_max: GcEpoch | None) -> None:
         found = [each for each in await self._compare(partitions) if not each.lacking_count]
         blobs, shared = [each.blob for each in found], set[BlobRef]()
-        self._unshared.difference_update(partitions)
+        self._unconfirmed.difference_update(partitions)
         if touch_max != ANY_TOUCH and self._leaving_count():
             doubled = [each.blob for each in found if each.disks_count > self._ports.disks.copies_count]
             shared = await self._held_elsewhere(doubled)
-            self._unshared.update(partition_of(blob.digest) for blob in doubled if blob not in shared)
+            self._unconfirmed.update(partition_of(blob.digest) for blob in doubled if blob not in shared)
         await self._tidy_blobs([blob for blob in blobs if blob in shared], ANY_TOUCH)
         await self._tidy_blobs([blob for blob in blobs if blob not in shared], touch_max)
         overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
@@ -537,7 +537,8 @@ class DiskCopying:
         serving, self._waiting_for = self._serving(), ""
         for leaving in (each for each in serving if each.is_leaving):
             if leaving.blobs_count:
-                self._waiting_for = str(Message("plans.keeps-copies", path=leaving.path)) if self._unshared else ""
+                if any(self._known[each].is_untidy for each in self._unconfirmed & self._known.keys()):
+                    self._waiting_for = str(Message("plans.keeps-copies", path=leaving.path))
                 if not any(known.is_untidy or known.blobs_lacking for known in self._known.values()):
                     for partition in self._known:  # a put has overtaken the comparison
                         self._on_suspicion(partition, 0)
