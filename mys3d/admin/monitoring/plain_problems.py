@@ -145,7 +145,7 @@ def drive_names(drives: Sequence[Drive]) -> tuple[Message, ...]:
     return tuple(name(harmless(each.model), harmless(each.serial)) for each in named)
 
 
-def given_path(disk: DiskState) -> str:
+def short_path(disk: DiskState) -> str:
     """Return the shortest path by which the disk commands know a directory."""
     if not disk.holds_blobs:
         return disk.path
@@ -202,7 +202,7 @@ def _explain(
     elif not disk.is_offline:
         text = Message("plain_problems.metadata-out", disk=name, what=what)
     elif _works_otherwise(disk, failure):
-        paths = tuple(map(given_path, disk.directories))
+        paths = tuple(map(short_path, disk.directories))
         text = Message("plain_problems.directory-out", paths=paths, disk=name, what=what)
     else:
         text = Message("plain_problems.disk-out", disk=name, what=what)
@@ -221,12 +221,7 @@ def _works_otherwise(disk: _FailedDisk, failure: Failure) -> bool:
     point = disk.directories[0].mount_point
     if point == "/" and failure is Failure.MISSING:
         return True
-    return bool(point) and any(each.mount_point == point and _is_in_service(each) for each in disk.node.disks)
-
-
-def _is_in_service(directory: DiskState) -> bool:
-    """A directory that fails while it is being removed keeps the state `leaving`."""
-    return directory.reason.is_empty if directory.state == "leaving" else directory.state != "offline"
+    return bool(point) and any(each.mount_point == point and each.state != "offline" for each in disk.node.disks)
 
 
 def _is(disk: _FailedDisk, template: str) -> bool:
@@ -268,7 +263,7 @@ def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
         step = "plain_problems.rescue" if failure in _MOUNTS else "plain_problems.rescue-stopped"
     else:
         step = "plain_problems.use-again" if shares_disk else _MOUNTS.get(failure, "plain_problems.exchange")
-    return Message(step, command=_command(record, given_path(first), is_forced=shares_disk), node=node)
+    return Message(step, command=_command(record, short_path(first), is_forced=shares_disk), node=node)
 
 
 def _awaits_operator(disk: DiskState, failure: Failure) -> bool:

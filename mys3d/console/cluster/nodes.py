@@ -8,7 +8,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import NewToken, NodeState, Status
-from mys3d.admin.monitoring.plain_problems import drive_names, given_path, plain_problems
+from mys3d.admin.monitoring.plain_problems import drive_names, plain_problems, short_path
 from mys3d.admin.monitoring.summary import by_name, mounted_disks
 from mys3d.console.cluster.advice import refusal_at
 from mys3d.console.frame.drawing import picture_of
@@ -48,7 +48,7 @@ async def _nodes(visit: Visit) -> dict[str, Any]:
         "here": next((node for node in nodes if node.id == visit.visitor.ports.node), None),
         "mounted_disks": mounted_disks,
         "given_path": partial(mount_name, ""),  # a directory as the operator named it
-        "short_path": given_path,
+        "short_path": short_path,
         "drive_names": drive_names,
         "failures": {record.subject: each for each in failures for record in (each.record, *each.parts)},
         "page_number": number,

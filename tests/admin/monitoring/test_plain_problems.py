@@ -199,15 +199,6 @@ def test_failed_disks_of_one_machine_do_not_explain_the_loss_of_the_copies_on_ot
     assert told(state)[0].startswith("Blobs without a good copy")
 
 
-def test_a_failed_directory_that_is_leaving_does_not_vouch_for_its_disk():
-    fields = machine(2, 2)
-    gone = [
-        directory(path=f"/m/{name}", disk="sdb", mount_point="/m", offline=EIO, is_leaving=name == "b") for name in "ab"
-    ]
-    (problem,) = told(one(1, fields | {"disk": disk(*fields["disk"].directories, *gone)}))
-    assert problem.startswith("The disk /m of n1 is out of service") and "--force" not in problem
-
-
 @pytest.mark.parametrize(("home", "label"), [("/d1", "/d1/blobs"), ("/home", "/home")])
 def test_a_failed_registry_disk_does_not_get_the_name_of_the_disk_with_the_data_directory(home, label):
     fields, cause = machine(2, 2), "[Errno 5] Input/output error: '/nvme/registry/CURRENT'"
