@@ -111,16 +111,16 @@ class Labelling:
 
     async def _save(self) -> bool:
         """Write the labels that say more than their paths. False: that failed, which no operator has to act on."""
-        telling = {
+        informative = {
             path: each
             for path, each in self._known.items()
             if each.label.drives or each.label.mount_point not in ("", mount_name("", path))
         }
-        if telling != self._saved:
+        if informative != self._saved:
             try:
-                await self._note.save(msgspec.json.encode(telling))
+                await self._note.save(msgspec.json.encode(informative))
             except Unavailable as error:
                 log.warning("disks.labels_not_saved", why=str(error))
                 return False
-            self._saved = telling
+            self._saved = informative
         return True

@@ -56,7 +56,7 @@ class Site(msgspec.Struct, frozen=True):
     free_bytes: int = 0
 
 
-class _Setback(NamedTuple):
+class _Backoff(NamedTuple):
     """The last filling failed, and not because of the new disk. The same sources are read again only after a pause."""
 
     sources: tuple[Place, ...]
@@ -118,7 +118,7 @@ class Placing:
         self._filled_too_late: set[Path] = set()  # their disks went out of service during the filling
         self._went_out: set[Path] = set()  # listed disks that were out of service, and may have been exchanged
         self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
-        self._setback: _Setback | None = None
+        self._backoff: _Backoff | None = None
         directories = ports.blobs.usage().directories
         self._disks = {path: self._disks_of(path, directories) for path in keeper.current}  # as last seen
         self._classes = {path: self._class_of(path) for path in keeper.current}
@@ -439,10 +439,10 @@ class Placing:
 
     async def _fill(self, path: Path) -> None:
         sources = self._mirrors.places
-        setback = self._setback if self._setback is not None and self._setback.sources == sources else None
-        if setback is not None and trio.current_time() < setback.due:
-            raise Unavailable(setback.cause)
-        self._filling, self._setback = path, None
+        backoff = self._backoff if self._backoff is not None and self._backoff.sources == sources else None
+        if backoff is not None and trio.current_time() < backoff.due:
+            raise Unavailable(backoff.cause)
+        self._filling, self._backoff = path, None
         has_blobs = path != self._home or bool(self._blob_directories(path))  # they may be removed meanwhile
         self._wiped.discard(path)
         try:
@@ -458,9 +458,9 @@ class Placing:
             await trio.to_thread.run_sync(self._keeper.note_loss, path, own_message_of(error))
             raise
         except Unavailable as error:
-            before = 0.0 if setback is None else setback.pause_seconds
+            before = 0.0 if backoff is None else backoff.pause_seconds
             pause = next_delay(before, limits.mirror_placing_seconds, limits.mirror_again_seconds_max)
-            self._setback = _Setback(sources, own_message_of(error), pause, trio.current_time() + pause)
+            self._backoff = _Backoff(sources, own_message_of(error), pause, trio.current_time() + pause)
             raise
         finally:
             self._filling = None
