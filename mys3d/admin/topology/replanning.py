@@ -4,6 +4,7 @@ A preview uses the functions of the planner (duties/erasure/planner.py), so it
 shows the table that the planner will choose if nothing else changes.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
@@ -119,9 +120,21 @@ def notes_on_shards(before: Setup, after: Setup, stored: Stored) -> Iterator[Mes
         yield Message("survive.coding-impossible")
     elif before.code and not after.code:
         yield Message("survive.coding-pauses")
+    yield from _notes_on_spread(before, after)
     yield from notes_on_coded(after)
     if stored.coded_bytes and (excess_bytes := after.excess_bytes(stored)):
         yield Message("survive.no-room-to-rebuild", excess=excess_bytes)
+
+
+def _notes_on_spread(before: Setup, after: Setup) -> Iterator[Message]:
+    """Explain why the same code survives fewer disks. What it survived beyond `survive` came from an even spread."""
+    if not after.code or after.code != before.code or after.remaining is not None:
+        return
+    survive, disks_count = after.settings.survive, after.tolerance.disks_without_loss
+    as_copies = replace(after, coded=None).tolerance.disks_without_loss
+    if survive <= disks_count < min(before.tolerance.disks_without_loss, as_copies):
+        most = max(max(Counter((slot.place.node, slot.place.disk) for slot in slots).values()) for slots in after.table)
+        yield Message("plans.uneven-shards", most=most, code=after.code, survive=survive)
 
 
 def notes_on_coded(after: Setup) -> Iterator[Message]:

@@ -91,3 +91,14 @@ def test_coding_that_has_paused_is_not_said_to_begin(has_blobs, words):
     after = setup_of(planned(1, 4, 2))
     before = replace(after, coded=replace(after.coded, goal=Goal.NONE, has_blobs=has_blobs))
     assert words in str(next(notes_on_shards(before, after, all_coded(1))))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("share", "is_lower"), [(1, False), (0.97, True)])
+def test_a_replacement_that_survives_fewer_disks_says_why(share, is_lower):
+    state = planned(3, 2, 1)
+    old = state.answers["n1"].disk.directories[1]
+    new = replace(old, path="/new/blobs", id="new", disk="new", device=9, room_bytes=int(old.room_bytes * share))
+    plan = _plan(state, Configured(), _Change("", None, [new], old), all_coded(1))
+    reasons = [note for note in sentences(plan.notes) if "up to 3 of an object's 8+4 shards; only survive 1" in note]
+    assert plan.survives_fewer_disks == bool(reasons) == is_lower
