@@ -69,8 +69,9 @@ def coding_blockers(reports: Reports) -> Iterator[Message]:
         yield Message("shards.cannot-rebuild")
     if reports.leader not in reports.answers:
         yield Message("shards.no-leader")
-    for node in sorted(plan.nodes - reports.answers.keys()) if plan is not None else ():
-        yield Message("plans.node-down", node=reports.named([node]))
+    if plan is not None and reports.coded.blobs_count:  # else no node has a shard to give or to receive
+        for node in sorted(plan.nodes - reports.answers.keys()):
+            yield Message("plans.node-down", node=reports.named([node]))
 
 
 def _failed_disks(reports: Reports) -> list[str]:

@@ -58,9 +58,9 @@ def test_a_disk_whose_shards_cannot_move_is_not_being_emptied():
     usage = state.answers["n2"].disk
     second = replace(usage.directories[0], id="n2d2", path="/d2/blobs", device=2, disk="d2", is_leaving=False)
     state = with_answer(state, "n2", disk=replace(usage, directories=(*usage.directories, second)))
-    assert "n2 empties a disk" in sentences(progress_of(state, ["n2"]).waits_for)
+    assert "n2 empties the disk /d1" in sentences(progress_of(state, ["n2"]).waits_for)
     blocked = progress_of(with_answer(state, "n1", coding=CodingStatus(1, planning_obstacle="no room")), ["n2"])
-    assert "n2 empties a disk" not in sentences(blocked.waits_for) and "no room" in sentences(blocked.obstacles)
+    assert "n2 empties the disk /d1" not in sentences(blocked.waits_for) and "no room" in sentences(blocked.obstacles)
 
 
 def test_an_unreadable_coded_blob_does_not_hide_the_repair_of_a_copy():

@@ -24,7 +24,7 @@ from mys3d.health.hosts import caveats_of
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.space import capacities_of, excess_on_disks, fitting_bytes, fitting_in_tiers, rooms_of
-from mys3d.health.states import Tolerance
+from mys3d.health.states import Tolerance, mount_name
 from mys3d.health.tolerance import planned_tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
@@ -323,6 +323,7 @@ def _work(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
         yield Message("tiering.awaits-window", node=name)
     elif not copies.is_stuck and (copies.bytes_lacking or not _lacks_majority(reports, answer)):
         if left_bytes:
+            yield from _emptied_disks(name, answer)
             yield Message("plans.copying", node=name, bytes=left_bytes)
         elif _emptied(answer) and not _lacks_disks(reports, answer):
             yield from _emptying(reports, name, answer)
@@ -345,10 +346,10 @@ def _emptying(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Messa
     with_shards = {each.id for each in emptied if each.shards_count}
     if reports.plan is not None and not reports.plan.directories.isdisjoint(each.id for each in emptied):
         if not any(coding_blockers(reports)):
-            yield Message("plans.emptying", node=name)
+            yield from _emptied_disks(name, answer)
     elif not with_shards:
         if not answer.copies.cause.is_a("plans.keeps-copies", "plans.keeps-mirror", "plans.keeps-audit"):
-            yield Message("plans.emptying", node=name)
+            yield from _emptied_disks(name, answer)
         elif not _failing_mirrors(answer) and not (reports.down and _awaits_other_nodes(answer)):
             yield Message("status.on-node", node=name, cause=answer.copies.cause)
     elif any(each.id == answer.node and each.level < members.EARLY_EMPTYING for each in reports.members):
@@ -358,6 +359,18 @@ def _emptying(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Messa
             yield Message("plans.awaits-confirmation", node=name, count=coding.unconfirmed_count)
     elif not coding.emptying_obstacle:
         yield Message("plans.verifying", node=name)
+
+
+def _emptied_disks(name: str, answer: NodeStatus) -> Iterator[Message]:
+    for each in _emptied(answer):
+        path = mount_name(each.mount_point, each.path) if _is_alone_on_mount(each, answer) else each.path
+        yield Message("plans.emptying-disk", node=name, path=path)
+
+
+def _is_alone_on_mount(directory: DirectoryUsage, answer: NodeStatus) -> bool:
+    """True unless the mount point of a directory is that of the system, or of another directory of the node."""
+    others = (each.mount_point for each in answer.disk.directories if each is not directory and each.mount_point)
+    return directory.mount_point not in ("/", *others)
 
 
 def _removal_blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:

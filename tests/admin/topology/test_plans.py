@@ -82,7 +82,7 @@ def test_work_is_done_when_the_node_has_the_setting_its_copies_and_its_mirrors()
     assert sentences(progress(blobs_missing=2).waits_for) == ("n1 fetches 2 blobs from other nodes",)
     first, *others = machine(3)["disk"].directories
     removal = progress(disk=disk(*others, replace(first, is_leaving=True)))  # it has one of the mirrors
-    assert sentences(removal.waits_for) == ("n1 empties a disk", "n1 mirrors its metadata")
+    assert sentences(removal.waits_for) == ("n1 empties the disk /d1", "n1 mirrors its metadata")
 
 
 def test_no_one_waits_for_what_needs_a_person():

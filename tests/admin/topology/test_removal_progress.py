@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from mys3d.admin.topology.plans import removal_progress
+from mys3d.admin.topology.plans import progress_of, removal_progress
 from mys3d.messages import Message
+from mys3d.model.shards import CodedTotals
 from mys3d.ports import Mirror, Mirrors
 from tests.reports import coded, directory, disk, machine, one, reports
 
@@ -50,7 +51,8 @@ def test_older_software_is_known_to_wait_for_garbage_collection():
 
 def test_copies_are_not_said_to_move_without_a_majority():
     fields = machine(1, bytes_moving=1000)
-    assert shown(leaving(reports(3, down=(3,), n1=fields), blobs_count=1)) == (["plans.copying"], [])
+    working = ["plans.emptying-disk", "plans.copying"]
+    assert shown(leaving(reports(3, down=(3,), n1=fields), blobs_count=1)) == (working, [])
     assert shown(leaving(reports(3, down=(2, 3), n1=fields), blobs_count=1)) == ([], ["plans.needs-majority"])
 
 
@@ -67,3 +69,18 @@ def test_an_empty_disk_waits_for_its_mirror_and_is_blocked_if_no_other_disk_take
     assert f"n1: {PATH} is empty, but its disk still holds a mirror of the metadata" in map(str, progress.waits_for)
     failing = Mirrors(2, (*mirrors, Mirror("/d2/blobs/mirror", ("d2",), False, "it is full")))
     assert shown(leaving(one(1, fields | {"mirrors": failing}))) == ([], ["plans.mirror-fails"])
+
+
+def test_a_node_that_is_down_blocks_a_change_of_disks_only_if_blobs_are_coded():
+    state = coded(3, 2, 12, 1, down=(3,))
+    assert [each.id for each in progress_of(state, ["n1"]).obstacles] == ["plans.node-down"]
+    uncoded = replace(state, coded=CodedTotals())
+    assert progress_of(uncoded, ["n1"]).obstacles == ()
+    assert shown(leaving(uncoded)) == (["plans.emptying-disk"], [])
+    assert shown(leaving(coded(3, 2, 12, 1, down=(3,)), shards_count=5))[1] == ["plans.node-down"]
+
+
+@pytest.mark.parametrize(("point", "name"), [("/mnt", "/mnt"), ("", "/old"), ("/", PATH)])
+def test_the_disk_that_is_emptied_is_named(point, name):
+    (work,) = removal_progress(leaving(coded(3, 2, 12, 1), mount_point=point)).waits_for
+    assert str(work) == f"n1 empties the disk {name}"

@@ -46,7 +46,7 @@ async def test_what_the_removal_of_a_disk_waits_for_is_shown(root: Any, cluster:
     working = directory(path="/d2", device=2, is_leaving=True)
     cluster[0].blobs.usage = lambda: disk(directory(), working)
     text = (await root.get("map")).text
-    assert all(words in text for words in ("Disk removal", "n1 empties a disk")), text
+    assert all(words in text for words in ("Disk removal", "n1 empties the disk /d2")), text
 
 
 async def test_a_witness_is_added_with_its_own_command_and_shown_as_such(root: Any, cluster: Any) -> None:
