@@ -56,6 +56,10 @@ class StoreDisks:
             str(path) for path in self._directories.returned if _serving_at(self._directories, path) is not None
         )
 
+    @property
+    def removed(self) -> frozenset[str]:
+        return self._directories.roster.removed()
+
     def want(self, copies_count: int, mirrors_count: int) -> None:
         directories = self._directories
         directories.mirrors_count = mirrors_count
@@ -183,7 +187,7 @@ class StoreDisks:
             folder = _named(self._directories, path)
             with trio.CancelScope(shield=True):
                 if (directory := _serving_at(self._directories, folder)) is not None:
-                    await self._mark(directory.id, is_leaving=True)
+                    await _mark(directories, directory.id, is_leaving=True)
                     return
                 await _save(partial(directories.roster.change, removed=folder))
                 await self._close_failed(folder)
@@ -197,11 +201,7 @@ class StoreDisks:
             if known is None or not self._directories.roster.is_leaving(known):
                 raise Rejected(Reason.INVALID_COMMAND, Message("disks.not-leaving", path=folder))
             with trio.CancelScope(shield=True):
-                await self._mark(known, is_leaving=False)
-
-    async def _mark(self, directory_id: bytes, *, is_leaving: bool) -> None:
-        await _save(partial(self._directories.roster.change, leaving={directory_id: is_leaving}))
-        self._directories.rearrange()
+                await _mark(self._directories, known, is_leaving=False)
 
     async def finish_removal(self, path: str) -> bool:
         directories = self._directories
@@ -248,6 +248,11 @@ class StoreDisks:
         for directory in self._directories.each:
             if directory.folder == folder and (cause := directory.monitor.status.cause):
                 await self._directories.take_out(directory, Event.CLOSED, cause)
+
+
+async def _mark(directories: BlobDirectories, directory_id: bytes, *, is_leaving: bool) -> None:
+    await _save(partial(directories.roster.change, leaving={directory_id: is_leaving}))
+    directories.rearrange()
 
 
 async def _save(change: Callable[[], None]) -> None:

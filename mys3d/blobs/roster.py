@@ -139,6 +139,10 @@ class Roster:
         """The removed directory that `path` names."""
         return next((Path(each) for each in self._stored.removed if is_same_place(Path(each), path)), None)
 
+    def removed(self) -> frozenset[str]:
+        """The paths of the directories that were removed lately, without those that a directory has only moved from."""
+        return frozenset(path for path, each in self._stored.removed.items() if each)
+
     def id_at(self, folder: Path) -> bytes | None:
         known = self._stored.directories.get(str(folder))
         return None if known is None else bytes.fromhex(known)

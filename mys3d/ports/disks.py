@@ -106,6 +106,11 @@ class Disks(Protocol):
         """The directories in service whose disks were mounted after the start, and which the node took back itself."""
         ...
 
+    @property
+    def removed(self) -> frozenset[str]:
+        """The paths of the latest directories that were removed or replaced, and not added again."""
+        ...
+
     async def release_failed(self) -> None:
         """Close the files of failed directories, so that their disks can be unmounted. They are not read any more."""
         ...
@@ -207,6 +212,10 @@ class NoDisks:
 
     @property
     def returned(self) -> frozenset[str]:
+        return frozenset()
+
+    @property
+    def removed(self) -> frozenset[str]:
         return frozenset()
 
     async def release_failed(self) -> None:

@@ -48,6 +48,14 @@ class CodingComparison(msgspec.Struct, frozen=True):
     room_bytes: int  # on all disks together, while objects exist both as copies and as shards
 
 
+class LeavingDisk(msgspec.Struct, frozen=True):
+    """A working disk that a change empties."""
+
+    node: str  # its name
+    path: str  # as in `DiskState`
+    mount_point: str  # empty: it is not known
+
+
 class StoragePlan(msgspec.Struct, frozen=True):
     """What is planned, or was begun. Bytes are estimates."""
 
@@ -64,6 +72,7 @@ class StoragePlan(msgspec.Struct, frozen=True):
     notes: tuple[Message, ...] = ()
     is_begun: bool = False
     coding: CodingComparison | None = None  # None: the change does not concern erasure coding
+    leaving: LeavingDisk | None = None  # None: no working disk is given up
 
     @property
     def survives_fewer_disks(self) -> bool:

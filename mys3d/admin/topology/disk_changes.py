@@ -7,7 +7,7 @@ copies and mirrors afterwards. A majority is needed only to tell the other nodes
 
 import hashlib
 import os
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,7 +19,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.calls import DiskList, NodeDisks, StoragePlan
+from mys3d.admin.calls import DiskList, LeavingDisk, NodeDisks, StoragePlan
 from mys3d.admin.handlers import handles
 from mys3d.admin.topology.capacity import Configured, announce_capacity, capacity_of, layout_for
 from mys3d.admin.topology.mirror_moves import move_to_ssds, slow_mirrors, with_moves
@@ -143,9 +143,12 @@ async def replace_disk(
     _check_paths(caller, "path", request.path)
     _check_paths(caller, "new_path", request.new_path or request.path)
     reports = await collect_reports(ports, missing, scrub)
-    old = await _known(reports, configured, request.path)
+    successor = await _directory_at(reports, request.new_path) if request.new_path else None
+    old = await _known(reports, configured, request.path, ports.disks.removed, successor)
     with refusals_about("new_path"):
-        if old is None:
+        if old is not None and successor is not None and successor is not old and not successor.offline:
+            change = _running_replacement(old, successor)
+        elif old is None:
             is_same = not request.new_path or await _leads_to(request.new_path, [PurePath(configured.data)])
             change = _return_of_data(reports, configured.data, use_data_directory, is_same=is_same)
             await _check_data_directory(configured.data, request.force)
@@ -170,7 +173,7 @@ async def remove_disk(
     """Raises as `add_disks`."""
     _check_paths(caller, "path", request.path)
     reports = await collect_reports(ports, missing, scrub)
-    old = await _known(reports, configured, request.path)
+    old = await _known(reports, configured, request.path, ports.disks.removed)
     with refusals_about("path"):
         if old is None:
             change = _removal_of_data(reports, configured.data, use_data_directory)
@@ -246,6 +249,15 @@ async def _replacement(ports: Ports, reports: Reports, old: DirectoryUsage, new_
     given_up = _only_copies(reports, old) if old.offline and not new.is_back else ()
     added = replace(_usage_of(new), id=old.id) if new.is_back and old.id else _usage_of(new)
     return _Change(action, begin, [added], old, [*given_up, *_doubts(new, insists)], new.is_back)
+
+
+def _running_replacement(old: DirectoryUsage, new: DirectoryUsage) -> _Change:
+    """Follow a replacement that has begun. Raises Rejected if these two directories of the node are not in one."""
+    if new.is_leaving and not old.is_leaving:
+        raise _unfit(Message("disks.new-is-leaving", old=old.path, new=new.path))
+    if new.is_leaving or old.offline or not old.is_leaving:
+        raise _unfit(Message("disks.new-is-added", old=old.path, new=new.path))
+    return _Change(Message("disks.still-replacing", old=old.path, new=new.path), trio.lowlevel.checkpoint, removed=old)
 
 
 def _removal(ports: Ports, reports: Reports, old: DirectoryUsage) -> _Change:
@@ -385,12 +397,23 @@ async def _carry_out(
     reports = reports.with_warnings(await ports.predict_warnings(_planned(reports, change).directories))
     stored = await stored_now(ports, reports, has_shards=has_coding(reports))
     plan = await computed(partial(_plan, reports, configured, change, stored), has_shards=has_coding(reports))
+    plan = msgspec.structs.replace(plan, leaving=_leaving_disk(reports, change))
     if dry_run:
         return plan
     with _driver_refusals():
         await change.begin()
     warnings = await announce_capacity(ports, reports, capacity_of(ports.blobs.usage(), configured))
     return msgspec.structs.replace(plan, notes=(*plan.notes, *warnings), is_begun=True)
+
+
+def _leaving_disk(reports: Reports, change: _Change) -> LeavingDisk | None:
+    if change.removed is not None and change.removed.offline:
+        return None
+    path = change.unmirrored if change.removed is None else change.removed.path
+    for each in disk_states(reports, reports.node):
+        if each.path == path and each.state != "offline":
+            return LeavingDisk(reports.named([reports.node]), path, each.mount_point)
+    return None
 
 
 def _plan(reports: Reports, configured: Configured, change: _Change, stored: Stored) -> StoragePlan:
@@ -426,11 +449,24 @@ def _plan(reports: Reports, configured: Configured, change: _Change, stored: Sto
     return with_moves(plan_of(change.action, before, after, stored, copied_bytes, notes), _moves(reports, change))
 
 
-async def _known(reports: Reports, configured: Configured, path: str) -> DirectoryUsage | None:
-    """The directory for blobs that a path names. None: the data directory, with no blobs in it. Raises Rejected."""
-    directory = await _directory_at(reports, path)
-    if directory is not None or await _leads_to(path, [PurePath(configured.data)]):
+async def _known(
+    reports: Reports,
+    configured: Configured,
+    path: str,
+    removed: Collection[str] = (),
+    successor: DirectoryUsage | None = None,
+) -> DirectoryUsage | None:
+    """The directory for blobs that a path names. None: the data directory, with no blobs in it. Raises Rejected.
+
+    The refusal is worded by `removed`, the node's former directories, and `successor`, the one that is to take over.
+    """
+    directory, node = await _directory_at(reports, path), reports.named([reports.node])
+    if directory is not None:
         return directory
+    former = [name for each in removed for name in _names_of(each)]
+    was_removed = PurePath(path) / BESIDE_MINIO in former or await _leads_to(path, former)
+    if (successor is None or not was_removed) and await _leads_to(path, [PurePath(configured.data)]):
+        return None
     given, directories = PurePath(path), reports.answers[reports.node].disk.directories
     inside = [  # the status shows a disk by its mount point, which is not known if it was missing at the start
         each
@@ -443,7 +479,13 @@ async def _known(reports: Reports, configured: Configured, path: str) -> Directo
         return inside[0]
     if inside:
         raise _unfit(Message("disks.name-directory", path=path, paths=tuple(each.path for each in inside)))
-    raise _unfit(Message("disks.unknown", path=path, node=reports.named([reports.node])))
+    if successor is not None and was_removed:
+        raise _unfit(Message("disks.already-replaced", path=path, node=node, new=successor.path))
+    if successor is not None:
+        raise _unfit(Message("disks.swapped", path=path, node=node, new=successor.path))
+    if was_removed:
+        raise _unfit(Message("disks.already-removed", path=path, node=node))
+    raise _unfit(Message("disks.unknown", path=path, node=node))
 
 
 async def _directory_at(reports: Reports, path: str) -> DirectoryUsage | None:

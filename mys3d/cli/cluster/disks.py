@@ -6,6 +6,7 @@ without this command. After waiting, exit code 0 means that every copy, shard an
 
 import time
 from collections.abc import Iterator
+from pathlib import PurePath
 from typing import Any
 
 import click
@@ -13,7 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.calls import DiskList, Protection, StoragePlan, StorageProgress, Tiering
+from mys3d.admin.calls import DiskList, LeavingDisk, Protection, StoragePlan, StorageProgress, Tiering
 from mys3d.cli.calling import confirm_plan, data_option, plan_options, warning_lines
 from mys3d.cli.client import call
 from mys3d.cli.cluster.coding_lines import coding_state_lines, comparison_lines
@@ -25,6 +26,7 @@ from mys3d.cli.profiles import path_at_node
 from mys3d.cli.suggestions import with_data
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.config.minio_server import expanded
+from mys3d.health.states import DiskState
 from mys3d.messages import Message
 from mys3d.messages.units import counted, size, span
 
@@ -218,6 +220,8 @@ def _change(
         echo(json_of(plan if state is None else msgspec.structs.asdict(plan) | {"progress": state.progress}))
     elif state is not None:
         echo(*map(with_data, _result_lines(state)))
+        if plan.leaving is not None and isinstance(state, DiskList):
+            echo(*_release_lines(plan.leaving, state))
     elif not dry_run:
         echo(with_data("begun: `mys3d survive` shows the progress"))
     if state is not None and state.progress.obstacles:
@@ -308,7 +312,35 @@ def _result_lines(state: _State) -> Iterator[str]:
     blockers = state.progress.obstacles
     yield from (f"not finished: {blocker}" for blocker in blockers)
     yield from (f"not finished: {work}" for work in _postponed(state.progress))
-    yield f"{'until then' if blockers or _postponed(state.progress) else 'done:'} the cluster survives {state.survives}"
+    if blockers or _postponed(state.progress):
+        yield f"until then the cluster survives {state.survives}"
+    elif state.survives.is_a("plans.survives-nothing", "plans.survives-nodes-only"):
+        yield "done: the change is complete"
+        yield f"warning: the cluster survives {state.survives}"
+    else:
+        yield f"done: the cluster survives {state.survives}"
     coding = state.coding if isinstance(state, Protection) and state.code else None
     if coding and (coding.bytes_to_convert or coding.is_counting) and not blockers:
         yield "large objects are converted to shards in the background: `mys3d survive` shows the progress"
+
+
+def _release_lines(leaving: LeavingDisk, state: DiskList) -> Iterator[str]:
+    """Say whether the old disk may be unmounted. The list decides, because a removal can be blocked or cancelled."""
+    disks = [each for node in state.nodes if node.name == leaving.node for each in node.disks]
+    point = leaving.mount_point
+    if not disks:
+        return
+    if any(each.path == leaving.path for each in disks):
+        yield f"{leaving.node} still uses {leaving.path}: keep its disk mounted"
+    elif point in ("", "/"):
+        yield f"{leaving.node} no longer uses {leaving.path}"
+    elif any(_may_need(each, leaving) for each in disks):
+        yield f"{leaving.node} no longer uses {leaving.path}, but keep {point} mounted: the node may have more on it"
+    else:
+        yield f"{leaving.node} no longer uses {point}, which may now be unmounted"
+
+
+def _may_need(other: DiskState, leaving: LeavingDisk) -> bool:
+    """The list does not say on which disk a separate registry lies."""
+    is_inside = PurePath(other.path).is_relative_to(leaving.mount_point)
+    return is_inside or other.mount_point == leaving.mount_point or other.has_separate_registry

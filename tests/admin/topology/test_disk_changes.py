@@ -216,3 +216,24 @@ async def test_every_plan_that_gives_up_the_only_copies_says_so(operating):
         shutil.rmtree(disks.folder("a"))
         for request in (calls.RemoveDisk(old), calls.ReplaceDisk(old), calls.ReplaceDisk(old, disks.path("c"))):
             assert "stay unreadable" in str((await operator(request)).notes[0])
+
+
+async def test_a_replacement_that_is_repeated_or_swapped_is_recognised(operating):
+    async with operating("ab", 1) as (operator, disks):
+        old, new = disks.path("b"), disks.path("c")
+        request, swapped = calls.ReplaceDisk(old, new, dry_run=False), calls.ReplaceDisk(new, old)
+        assert "seem swapped" in await operator.refusal(swapped)
+        assert "mys3d disk remove" in await operator.refusal(calls.ReplaceDisk(old, disks.path("a")))
+        operator.mirrors.append(Mirror(f"{disks.folder('b')}/mirror", ("b",), True))  # it keeps the disk in use
+        first, again = await operator(request), await operator(request)
+        assert again.is_begun and again.action.is_a("disks.still-replacing")
+        assert again.leaving == first.leaving and first.leaving.path == str(disks.folder("b"))
+        assert "seem swapped" in await operator.refusal(swapped)
+        operator.mirrors.clear()
+        await until(lambda: list(disks.states()) == ["a", "c"], 20, pause=0.002)
+        for data in ("/data", old):
+            assert "already removed from n1 or replaced" in await operator.refusal(request, data=data)
+        assert "already removed or replaced" in await operator.refusal(calls.RemoveDisk(old))
+        assert (await operator(swapped)).action.is_a("disks.replacing"), "the old disk may be used again"
+        take_offline(disks.blobs.disks, new, "for the test")
+        assert (await operator(swapped)).leaving is None

@@ -8,14 +8,15 @@ import msgspec
 import pytest
 
 from mys3d import limits
-from mys3d.admin.calls import DiskList, NodeDisks, StorageProgress, Tiering
+from mys3d.admin.calls import DiskList, LeavingDisk, NodeDisks, StorageProgress, Tiering
 from mys3d.admin.topology.plans import Stored
 from mys3d.admin.topology.survive import plan_survive, protection_of
 from mys3d.cli import admin_client
-from mys3d.cli.cluster.disks import _result_lines, progress_line
+from mys3d.cli.cluster.disks import _release_lines, _result_lines, progress_line
 from mys3d.cli.failure import Exit, Failure
 from mys3d.config.cluster_settings import DiskTiering
 from mys3d.health.disks import disk_states
+from mys3d.health.states import DiskState
 from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
 from tests.reports import coded, machine, reports, survive
@@ -174,3 +175,36 @@ def test_tiering_shows_its_plan_first_and_does_not_wait_for_the_window(mys3d: An
     done = mys3d("disk", "tiering", "off", "--yes")
     assert (done.exit_code, len(node.steps)) == (0, 1) and done.stdout.startswith("not finished: n1 moves data")
     assert node.asked[-2] == ("/disk-tiering", {"state": "off", "dry_run": False})
+
+
+def test_a_result_without_protection_is_a_warning() -> None:
+    assert list(_result_lines(protection_of(reports(1)))) == [
+        "done: the change is complete",
+        "warning: the cluster survives no failure: the loss of one disk may lose data",
+    ]
+
+
+def test_a_removal_ends_with_the_disk_that_may_be_unmounted(mys3d: Any, node: Node) -> None:
+    node.plan = msgspec.structs.replace(node.plan, leaving=LeavingDisk("n1", "/d7/blobs", "/d7"))
+    assert mys3d("disk", "remove", "/d7", "--yes").stdout.endswith("/d7, which may now be unmounted\n")
+    assert "unmounted" not in mys3d("disk", "remove", "/d7", "--yes", "--no-wait").stdout
+
+
+@pytest.mark.parametrize(
+    ("point", "other", "ending"),
+    [
+        ("/d7", {}, "may now be unmounted"),
+        ("/d7", {"path": "/d7/blobs"}, "keep its disk mounted"),
+        ("/d7", {"path": "/d7/data"}, "may have more on it"),
+        ("/d7", {"mount_point": "/d7"}, "may have more on it"),
+        ("/d7", {"has_separate_registry": True}, "may have more on it"),
+        ("/", {}, "no longer uses /d7/blobs"),
+        ("", {}, "no longer uses /d7/blobs"),
+    ],
+)
+def test_a_disk_may_be_unmounted_only_if_its_node_has_nothing_on_it(point: str, other: Any, ending: str) -> None:
+    remaining = msgspec.structs.replace(DiskState("/d1/blobs", "d1", "ok", "current"), **other)
+    namesake = DiskState("/d7/blobs", "d7", "ok", "current")
+    nodes = (NodeDisks("n1", True, (remaining,)), NodeDisks("n2", True, (namesake,)))
+    (line,) = _release_lines(LeavingDisk("n1", "/d7/blobs", point), DiskList(nodes, verbatim(""), StorageProgress()))
+    assert line.endswith(ending)
