@@ -25,7 +25,7 @@ _JOINT: Final = "+"  # between the drives of one volume
 _DECLARED: Final = "drive-"  # before a name that the operator gave, so that it never equals one of the kernel
 # Linux names a namespace after its drive: after the subsystem with native multipath, else after the controller.
 _NAMESPACE: Final = re.compile(r"(nvme\d+)n\d+")
-_DOUBTFUL_SSD: Final = re.compile(r"mmcblk\d+|xvd[a-z]+")  # their drivers call every disk non-rotational
+_UNVERIFIED_SSD: Final = re.compile(r"mmcblk\d+|xvd[a-z]+")  # their drivers call every disk non-rotational
 _IN_MEMORY: Final = ("tmpfs-", "ramfs-")
 _SCARCE: Final = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)  # these say nothing about the file
 
@@ -107,9 +107,9 @@ def has_unknown_drives(disk: str) -> bool:
     return any(":" in part and not part.startswith((*_IN_MEMORY, "zfs-", _DECLARED)) for part in disk.split(_JOINT))
 
 
-def is_doubtful_ssd(disk: str) -> bool:
+def is_unverified_ssd(disk: str) -> bool:
     """True for SD cards, eMMC and the virtual disks of Xen, which claim not to rotate but need not be SSDs."""
-    return any(map(_DOUBTFUL_SSD.fullmatch, disk.split(_JOINT)))
+    return any(map(_UNVERIFIED_SSD.fullmatch, disk.split(_JOINT)))
 
 
 def zfs_pool_of(disk: str) -> str:

@@ -42,7 +42,7 @@ class LocalDisks:
     def __init__(self, drives: devices.Declared = (), classes: devices.Classes = (), host: Host = THIS_HOST) -> None:
         self.host: Final = host
         self.spindles: Final = Spindles(lambda folder: self.class_of(folder) != devices.SSD, host.monotonic)
-        self.keeps_doubtful_ssds = False  # True: they count as SSDs, because tiering used them so before an upgrade
+        self.keeps_unverified_ssds = False  # True: they count as SSDs, because tiering used them so before an upgrade
         self._drives: Final = drives
         self._classes: Final = classes
 
@@ -71,6 +71,6 @@ class LocalDisks:
             disk = self.host.disk_of(path)
         except OSError:  # the caller meets this error when it uses the path
             return ""
-        if devices.is_doubtful_ssd(disk) and not self.keeps_doubtful_ssds:
+        if devices.is_unverified_ssd(disk) and not self.keeps_unverified_ssds:
             return ""
         return "" if devices.has_unknown_drives(disk) or disk.startswith("zfs-") else devices.SSD

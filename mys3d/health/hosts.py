@@ -49,13 +49,13 @@ DISK_LOST: Final = Template(
 )
 ON_SYSTEM_DISK: Final = replace(DISK_LOST, name="bind-mount-on-system-disk", text="hosts.on-system-disk")
 SHARED_TARGET: Final = replace(SHARED_DRIVE, name="shared-sas-target", text="hosts.shared-target")
-DOUBTFUL_SSD: Final = Template(
-    "doubtful-ssd",
+UNVERIFIED_SSD: Final = Template(
+    "unverified-ssd",
     Kind.DISK_CLASS_UNKNOWN,
     Severity.WARNING,
-    "hosts.doubtful-ssd",
-    "hosts.doubtful-ssd-risk",
-    "hosts.doubtful-ssd-remedy",
+    "hosts.unverified-ssd",
+    "hosts.unverified-ssd-risk",
+    "hosts.unverified-ssd-remedy",
 )
 
 
@@ -68,7 +68,7 @@ class HostDirectory(NamedTuple):
     disk: str = ""  # empty: it does not protect another directory of the node
     holds_blobs: bool = False
     former_inner_path: str = ""  # empty: none is recorded
-    is_doubtful_ssd: bool = False  # tiering uses it as an SSD, and its class is not declared
+    is_unverified_ssd: bool = False  # tiering uses it as an SSD, and its class is not declared
 
     @property
     def has_lost_disk(self) -> bool:
@@ -79,7 +79,7 @@ def host_problems(node: str, directories: Sequence[HostDirectory]) -> list[Probl
     """Return the warnings about the directories that the node called `node` has in service."""
     problems = [_sync_problem(each, node, directories) for each in _SYNC_FAULTS]
     problems += [_shared_target(node, directories), *_unmounted(node, directories)]
-    problems += [_about(DOUBTFUL_SSD, node, [each for each in directories if each.is_doubtful_ssd])]
+    problems += [_about(UNVERIFIED_SSD, node, [each for each in directories if each.is_unverified_ssd])]
     return list(filter(None, problems))
 
 

@@ -52,7 +52,7 @@ class _Inputs(NamedTuple):
     directories: tuple[UsedDirectory, ...]
     destinations: tuple[tuple[str, str], ...]  # of its scheduled backups, each with its mount point
     is_mirrored: bool
-    tiers_doubtful_ssds: bool
+    tiers_unverified_ssds: bool
 
 
 class HostChecks:
@@ -124,7 +124,7 @@ class HostChecks:
             tuple(directories),
             self._destinations,
             is_mirrored=len(keeper.current) > 1,
-            tiers_doubtful_ssds=is_tiered and self._local.keeps_doubtful_ssds,
+            tiers_unverified_ssds=is_tiered and self._local.keeps_unverified_ssds,
         )
 
     async def _examine(
@@ -155,7 +155,7 @@ def problems_of_stopped(
     config: NodeConfig, directories: Sequence[UsedDirectory], inner_paths: Mapping[str, str]
 ) -> list[Problem]:
     """Return the warnings that need no registry. Waits for the disks. Raises OSError."""
-    inputs = _Inputs(config.name, tuple(directories), (), is_mirrored=False, tiers_doubtful_ssds=False)
+    inputs = _Inputs(config.name, tuple(directories), (), is_mirrored=False, tiers_unverified_ssds=False)
     return _examine(config, LocalDisks(config.drives, config.disk_classes), inner_paths, inputs, {})[1]
 
 
@@ -183,7 +183,7 @@ def _examine(
             disk if used.holds_blobs or inputs.is_mirrored else "",
             used.holds_blobs,
             inner_paths.get(str(used.path), ""),
-            inputs.tiers_doubtful_ssds and devices.is_doubtful_ssd(disk) and not is_classified,
+            inputs.tiers_unverified_ssds and devices.is_unverified_ssd(disk) and not is_classified,
         )
         directories.append(directory)
     destinations = [

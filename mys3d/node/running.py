@@ -184,9 +184,9 @@ def _keep_disk_classes(metadata: Metadata) -> None:
     """Release 0.13 took SD cards and the disks of Xen for SSDs. A node that it left with tiering on goes on doing so,
     because another class would move its data."""
     stamper = metadata.stamper
-    if stamper.keeps_doubtful_ssds is None:
-        stamper.keeps_doubtful_ssds = queries.settings(metadata.mirrors.store.reader()).is_tiered
-    metadata.keeper.local_disks.keeps_doubtful_ssds = stamper.keeps_doubtful_ssds
+    if stamper.keeps_unverified_ssds is None:
+        stamper.keeps_unverified_ssds = queries.settings(metadata.mirrors.store.reader()).is_tiered
+    metadata.keeper.local_disks.keeps_unverified_ssds = stamper.keeps_unverified_ssds
 
 
 def _blobs_of(metadata: Metadata) -> BlobStore:

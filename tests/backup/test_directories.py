@@ -44,7 +44,7 @@ def test_a_disk_that_the_node_uses_is_accepted_with_a_note(tmp_path: Path) -> No
         (Backing(sas_targets=frozenset({Path("/sys/target0:0:1")})), False, ["backups.shared-disk"]),
     ],
 )
-def test_a_doubtful_host_is_accepted_with_a_note(
+def test_an_unsafe_host_is_accepted_with_a_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, backing: Backing, allows_root_disk: bool, notes: list[str]
 ) -> None:
     monkeypatch.setattr("mys3d.backup.directories.backing_of", lambda _: backing)

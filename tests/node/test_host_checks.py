@@ -146,7 +146,7 @@ async def test_a_card_that_tiering_used_before_an_upgrade_stays_an_ssd_with_a_wa
     async with with_card.running(cluster=SETTINGS, disk_classes=declared) as node:
         assert queries.settings(node.ports.registry.view()).is_tiered
     for path in with_card.root.rglob(stamps.HISTORY_NAME):  # as release 0.13 leaves it
-        path.write_bytes(finding.packed(replace(stamps.read_history(path.parent), keeps_doubtful_ssds=None)))
+        path.write_bytes(finding.packed(replace(stamps.read_history(path.parent), keeps_unverified_ssds=None)))
     for disk_classes, warnings in (((), ["disk-class-unknown"]), (declared, [])):
         async with with_card.running(disk_classes=disk_classes) as node:
             assert (classes(node), kinds(node)) == (["hdd", "ssd"], warnings)

@@ -51,7 +51,7 @@ class Stamper:
         self._node = ""
         self.rolled_back_at = 0  # as in the history, also while a full disk keeps that from being written
         # The next step saves these two, so they cost no write of their own.
-        self.inner_paths, self.keeps_doubtful_ssds = start.history.inner_paths, start.history.keeps_doubtful_ssds
+        self.inner_paths, self.keeps_unverified_ssds = start.history.inner_paths, start.history.keeps_unverified_ssds
         self._has_run = False  # False: the disks were too full to record this run, and the next step tries again
         self._stamped: Final[set[str]] = set()
         self._marked: Final[set[tuple[int, int]]] = set()
@@ -203,7 +203,7 @@ class Stamper:
         if self._has_run:
             self._refuse_snapshots()
         history = replace(history, rolled_back_at=self.rolled_back_at, inner_paths=self.inner_paths)
-        history = replace(history, keeps_doubtful_ssds=self.keeps_doubtful_ssds)
+        history = replace(history, keeps_unverified_ssds=self.keeps_unverified_ssds)
         self._keeper.write(stamps.HISTORY_NAME, finding.packed(history))
         self.history = history
 

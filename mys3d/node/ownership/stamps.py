@@ -48,7 +48,7 @@ class History(msgspec.Struct, frozen=True):
     peers: dict[NodeId, Mark] = {}  # the last mark that each other member has announced
     rolled_back_at: int = 0  # when a start found it older than an earlier run; 0: never, or an operator has accepted it
     inner_paths: dict[str, str] = {}  # by directory, where it is within its file system: see `Backing.has_lost_disk`
-    keeps_doubtful_ssds: bool | None = None  # as in `LocalDisks`; None: no run since release 0.13 has decided it
+    keeps_unverified_ssds: bool | None = None  # as in `LocalDisks`; None: no run since release 0.13 has decided it
 
 
 def read_stamp(directory: Path) -> Stamp | None:
