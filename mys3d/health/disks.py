@@ -20,7 +20,7 @@ from mys3d.messages.adapter import recognize
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf, by_urgency
-from mys3d.ports import DirectoryUsage, Mirror, NodeStatus
+from mys3d.ports import DirectoryUsage, DiskUsage, Mirror, Mirrors, NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
 DISK_FULL: Final = Template(
@@ -104,10 +104,15 @@ UNREADABLE_VOLUMES: Final = Template(
 
 
 def data_of(answer: NodeStatus) -> str:
-    """A directory by which commands find this node. A mirror on a failed disk may not have noticed that yet."""
-    current = [each for each in answer.mirrors.each if each.is_current]
-    sound = [each for each in current if not (beside := _directory_beside(answer, each)) or not beside.offline]
-    return next((each.path for each in (*sound, *current)), "DIR")
+    """A directory by which commands find this node, or a placeholder."""
+    return working_mirror(answer.mirrors, answer.disk) or "DIR"
+
+
+def working_mirror(mirrors: Mirrors, usage: DiskUsage) -> str:
+    """Return the path of a current mirror, or nothing. One on a failed disk may not have noticed that yet."""
+    current = [each for each in mirrors.each if each.is_current]
+    sound = [each for each in current if not (beside := _directory_beside(usage, each)) or not beside.offline]
+    return next((each.path for each in (*sound, *current)), "")
 
 
 # The same problems of another node than the one that is asked. Calls about disks reach only that one.
@@ -138,7 +143,8 @@ def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:
 
 def _states(answer: NodeStatus) -> list[DiskState]:
     directories = answer.disk.directories
-    places = {mirror: _directory_beside(answer, mirror) for mirror in answer.mirrors.each}
+    points = {path: label.mount_point for path, label in answer.disk_labels.items()}
+    places = {each: _directory_beside(answer.disk, each, points.get(each.path, "")) for each in answer.mirrors.each}
     states = [_of_directory(each, [one for one in places if places[one] is each]) for each in directories]
     states += [_of_mirror(mirror) for mirror, directory in places.items() if directory is None]
     labelled = (_with_label(each, answer.disk_labels.get(each.path, DiskLabel())) for each in states)
@@ -149,13 +155,13 @@ def _with_label(disk: DiskState, label: DiskLabel) -> DiskState:
     return msgspec.structs.replace(disk, mount_point=disk.mount_point or label.mount_point, drives=label.drives)
 
 
-def _directory_beside(answer: NodeStatus, mirror: Mirror) -> DirectoryUsage | None:
+def _directory_beside(usage: DiskUsage, mirror: Mirror, mount_point: str = "") -> DirectoryUsage | None:
     """A directory on the disk of this mirror. Where a disk is gone and has no name any more, the paths tell.
 
     Linux gives the name of a drive that is gone to the next one, so a failed mirror also needs the same mount point.
     """
-    point = answer.disk_labels.get(mirror.path, DiskLabel()).mount_point if mirror.trouble else ""
-    directories = [each for each in answer.disk.directories if not point or each.mount_point in ("", point)]
+    point = mount_point if mirror.trouble else ""
+    directories = [each for each in usage.directories if not point or each.mount_point in ("", point)]
     nested = [each for each in directories if each.path == dirname(mirror.path) or dirname(each.path) == mirror.path]
     same = [each for each in (*nested, *directories) if each.disk and each.disk in mirror.disks[:1]]
     unnamed = [each for each in nested if not each.disk or not any(mirror.disks)]

@@ -11,6 +11,7 @@ import msgspec
 
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
+from mys3d.health.disks import working_mirror
 from mys3d.health.states import command_directory
 from mys3d.ports import Ports
 
@@ -19,8 +20,8 @@ _OF_SCHEDULES: Final = ("name", "at", "time_zone", "keep", "metadata", "allow_ro
 
 def command_for(ports: Ports, request: calls.Request[object]) -> str:
     """Return what an operator types on this node's machine to make this request."""
-    current = [each.path for each in ports.mirrors().each if each.is_current]
-    return shlex.join(["mys3d", *_words(request), *(["--data", command_directory(current[0])] if current else [])])
+    mirror = working_mirror(ports.mirrors(), ports.blobs.usage())
+    return shlex.join(["mys3d", *_words(request), *(["--data", command_directory(mirror)] if mirror else [])])
 
 
 def _words(request: calls.Request[object]) -> list[str]:

@@ -17,12 +17,15 @@ from mys3d.console.transfer import backups
 from mys3d.ports import Mirror, Mirrors
 from tests.cli.test_suggestions import fault_of
 from tests.console.grids import base_grid, make_grid
-from tests.reports import directory
+from tests.reports import directory, disk
 
 __all__ = ["base_grid", "make_grid"]
 
 ODD = "/mnt/it's a `disk`"
-PORTS = SimpleNamespace(mirrors=lambda: Mirrors(2, (Mirror("/a", (), False), Mirror("/b c/blobs/mirror", (), True))))
+# The second mirror has not noticed yet that its disk has failed.
+MIRRORS = (Mirror("/a", (), False), Mirror("/failed/blobs/mirror", (), True), Mirror("/b c/blobs/mirror", (), True))
+USAGE = disk(directory(path="/failed/blobs", offline="EIO"), directory(path="/b c/blobs"))
+PORTS = SimpleNamespace(mirrors=lambda: Mirrors(2, MIRRORS), blobs=SimpleNamespace(usage=lambda: USAGE))
 
 
 @pytest.mark.parametrize(
