@@ -16,6 +16,7 @@ from mys3d.disks import devices
 _USB_BUS: Final = re.compile(r"usb\d+")
 _WITHOUT_BARRIERS: Final = frozenset(("nobarrier", "barrier=0"))
 _HOSTS_FILE: Final = Path("/etc/hosts")  # Docker and Kubernetes mount it from their own directory on the host
+SYSTEM_PATHS: Final = (Path("/"), _HOSTS_FILE)  # their drives work for as long as a node runs
 _ENGINES: Final = Path("/var/lib")
 _NAMED_VOLUME: Final = "volumes/*/_data"
 

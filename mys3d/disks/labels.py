@@ -34,6 +34,7 @@ class Drive(msgspec.Struct, frozen=True):
 class DiskLabel(msgspec.Struct, frozen=True):
     mount_point: str = ""  # empty: it is not known
     drives: tuple[Drive, ...] = ()  # several below a RAID or a volume; empty: they are not known
+    is_held_by_container: bool = False  # as in `Backing`
 
 
 def label_of(path: Path, mounted: Path = devices.MOUNTED, system: Path = devices.SYSTEM) -> DiskLabel:

@@ -152,7 +152,12 @@ def _states(answer: NodeStatus) -> list[DiskState]:
 
 
 def _with_label(disk: DiskState, label: DiskLabel) -> DiskState:
-    return msgspec.structs.replace(disk, mount_point=disk.mount_point or label.mount_point, drives=label.drives)
+    return msgspec.structs.replace(
+        disk,
+        mount_point=disk.mount_point or label.mount_point,
+        drives=label.drives,
+        is_held_by_container=label.is_held_by_container,
+    )
 
 
 def _directory_beside(usage: DiskUsage, mirror: Mirror, mount_point: str = "") -> DirectoryUsage | None:

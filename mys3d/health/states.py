@@ -81,6 +81,7 @@ class DiskState(msgspec.Struct, frozen=True):
     drives: tuple[Drive, ...] = ()  # when it last worked; empty: they are not known
     metadata_path: str = ""  # the directory that `metadata` is about
     has_separate_registry: bool = False  # the registry of that directory lies on another disk
+    is_held_by_container: bool = False  # its container sees another disk there only after a restart
 
 
 def mount_name(mount_point: str, directory: str) -> str:

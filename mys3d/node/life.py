@@ -201,7 +201,7 @@ class Node:
         self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
-        self.labelling = Labelling(bare, metadata.keeper)
+        self.labelling = Labelling(bare, metadata.keeper, lambda: metadata.stamper.inner_paths)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors, self.audit, self.labelling.renew_data_directory)
         self.host_checks = HostChecks(bare, metadata, blobs)
         bare = replace(bare, disk_labels=self.labelling.labels, predict_warnings=self.host_checks.predict)

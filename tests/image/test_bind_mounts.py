@@ -146,6 +146,7 @@ def test_a_late_or_new_disk_needs_a_restart_if_each_is_mounted_by_itself(server:
 
     disk.fail()
     server.wait_for(8, "disk-offline")
+    assert "restart the container" in docker("exec", "s3", "mys3d", "status").stdout
     disk.unmount()
     disk.renew()
     give_to_node(disk.folder)

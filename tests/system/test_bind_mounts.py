@@ -32,8 +32,11 @@ def test_a_mount_point_that_replaces_its_disk_is_a_warning(disks: list[LoopDisk]
     inside.mkdir()
     run_tool("mount", "--bind", str(second.folder), str(inside))
     with node_on(tmp_path, first.folder, inside) as node:
-        node.start()
+        node.start(MYS3D_SURVIVE="1")
         wait_for_warnings(node)
+        node.say("bucket", "create", "kept")
+        for number in range(8):
+            node.client().put_object(Bucket="kept", Key=str(number), Body=bytes([number]) * 200_000)
         node.stop()
         run_tool("umount", str(inside))
         second.unmount()
@@ -45,3 +48,15 @@ def test_a_mount_point_that_replaces_its_disk_is_a_warning(disks: list[LoopDisk]
         plan = node.ask("disk-replace", path=str(inside), dry_run=False)
         assert any("its disk is probably not mounted" in note for note in plan["notes"])
         wait_for_warnings(node, "disk-unmounted")
+
+        node.stop()
+        run_tool("umount", str(inside))
+        second.mount()
+        run_tool("mount", "--bind", str(second.folder), str(inside))
+        node.start()
+        node.wait_until_ready()
+        eventually(lambda: "add --force" in node.run("status").stdout, 60, "status says what helps")
+        assert "serial number" not in node.run("status").stdout
+        assert "may belong to another node" in node.run("disk", "replace", inside, "--yes").stderr
+        node.say("disk", "replace", inside, "--yes", "--force")
+        wait_for_warnings(node)

@@ -40,6 +40,13 @@ _STEPS: Final = {
     Failure.REOPENING: "plain_problems.wait",
     Failure.UNKNOWN: "plain_problems.look-up",
 }
+# A container keeps what was mounted at its start, so these steps need its restart.
+_IN_CONTAINER: Final = {
+    "plain_problems.exchange": "plain_problems.exchange-on-host",
+    "plain_problems.mount": "plain_problems.mount-on-host",
+    "plain_problems.mount-own": "plain_problems.mount-own-on-host",
+    "plain_problems.rescue": "plain_problems.rescue-on-host",
+}
 # The text and the risk of other problems of one directory. Empty: the risk of the record is plain already.
 _REWORDED: Final = {
     "disk-full": ("plain_problems.full", "plain_problems.full-risk"),
@@ -127,10 +134,16 @@ def plain_sentence(sentence: Message) -> Message:
 
 def disk_name(node: str, directories: Sequence[DiskState]) -> Message:
     """Name the disk of these directories by its mount points, its node and its drives."""
-    points = tuple(dict.fromkeys(mount_name(each.mount_point, each.path) for each in directories))
+    points = tuple(dict.fromkeys(mount_name(own_mount_point(each), each.path) for each in directories))
     if drives := drive_names(directories[0].drives):
         return Message("plain_problems.disk-with-drives", point=points, node=node, drives=drives)
     return Message("plain_problems.disk", point=points, node=node)
+
+
+def own_mount_point(disk: DiskState) -> str:
+    """Return its mount point. Empty: it was on the root, which has not failed if another disk now covers its path."""
+    is_covered = disk.mount_point == "/" and failure_of(disk.reason) is Failure.FOREIGN
+    return "" if is_covered else disk.mount_point
 
 
 def drive_names(drives: Sequence[Drive]) -> tuple[Message, ...]:
@@ -263,7 +276,10 @@ def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
         step = "plain_problems.rescue" if failure in _MOUNTS else "plain_problems.rescue-stopped"
     else:
         step = "plain_problems.use-again" if shares_disk else _MOUNTS.get(failure, "plain_problems.exchange")
-    return Message(step, command=_command(record, short_path(first), is_forced=shares_disk), node=node)
+    step = _IN_CONTAINER.get(step, step) if first.is_held_by_container else step
+    message = Message(step, command=_command(record, short_path(first), is_forced=shares_disk), node=node)
+    may_be_former = failure is Failure.FOREIGN and not shares_disk  # a node forgets a disk that has been replaced
+    return Message("plain_problems.force-if-former", step=message) if may_be_former else message
 
 
 def _awaits_operator(disk: DiskState, failure: Failure) -> bool:

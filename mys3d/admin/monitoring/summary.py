@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d.admin.calls import BackupState, ClusterStatus, NodeState
-from mys3d.admin.monitoring.plain_problems import plain_sentence
+from mys3d.admin.monitoring.plain_problems import own_mount_point, plain_sentence
 from mys3d.health.states import DiskState, State, mount_name
 from mys3d.messages import Message
 
@@ -66,7 +66,7 @@ def mounted_disks(node: NodeState) -> tuple[MountedDisk, ...]:
     directories: dict[str, list[DiskState]] = defaultdict(list)
     for each in node.disks:
         is_apart = each.state == "offline" and each.mount_point in working
-        directories[mount_name("" if is_apart else each.mount_point, each.path)].append(each)
+        directories[mount_name("" if is_apart else own_mount_point(each), each.path)].append(each)
     return tuple(_disk(node.name, name, directories[name]) for name in sorted(directories))
 
 

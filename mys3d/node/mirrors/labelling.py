@@ -1,10 +1,12 @@
 """Remembers the mount point and the drives of each directory, because a disk that is gone tells neither.
 
 Invariant: a label is kept only if the directory was still at its path after the label had been read, so it is never
-that of the disk below an empty mount point. It ends when another directory takes that path.
+that of the disk below an empty mount point. It ends when another directory takes that path. A directory that is
+out of service is never given a drive that still works, or that only stood in for its disk.
 """
 
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -12,11 +14,13 @@ from typing import Final
 import msgspec
 import structlog
 import trio
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.blobs.identity import directory_of
 from mys3d.config.sources import IDENTITY_NAME
-from mys3d.disks.labels import DiskLabel
+from mys3d.disks.backing import SYSTEM_PATHS
+from mys3d.disks.labels import DiskLabel, Drive
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists
@@ -36,12 +40,16 @@ class Labelled(msgspec.Struct, frozen=True):
 
     directory: str  # the id of a blob directory; empty: the data directory
     label: DiskLabel
+    has_own_disk: bool = True  # False: it was on the system disk, or its bind mount had lost its disk
 
 
 class Labelling:
     """The duty. It reads a label once after a start, and again when its directory has returned to service."""
 
-    def __init__(self, ports: Ports, keeper: Keeper) -> None:
+    def __init__(self, ports: Ports, keeper: Keeper, inner_paths: Callable[[], Mapping[str, str]]) -> None:
+        """`inner_paths`: where each directory has been within its file system."""
+        self._inner_paths: Final = inner_paths
+        self._system_drives: set[Drive] | None = None  # None: they have not been read yet
         self._ports: Final = ports
         self._keeper: Final = keeper
         self._home: Final = str(keeper.config.named_data)
@@ -62,7 +70,16 @@ class Labelling:
 
     def labels(self, usage: DiskUsage) -> dict[str, DiskLabel]:
         """Return the labels of the blob directories and of the data directory, by path. Waits for no disk."""
-        return {path: each.label for path, each in self._still_valid(usage).items()}
+        known = self._still_valid(usage)
+        serving = {each.path for each in usage.directories if not each.offline} | set(map(str, self._keeper.current))
+        working = {drive for path in known.keys() & serving for drive in known[path].label.drives}
+        working |= self._system_drives or set()
+
+        def of_failed(entry: Labelled) -> DiskLabel:
+            suspects = tuple(drive for drive in entry.label.drives if drive not in working)
+            return replace(entry.label, drives=suspects if entry.has_own_disk else ())
+
+        return {path: each.label if path in serving else of_failed(each) for path, each in known.items()}
 
     def renew_data_directory(self) -> None:
         """Read its label again, because it may be on another disk now."""
@@ -86,18 +103,25 @@ class Labelling:
         return {path: each for path, each in self._known.items() if ids.get(path) == each.directory}
 
     async def _look(self) -> None:
+        if self._system_drives is None:
+            (drives,) = await trio.to_thread.run_sync(at_once, [self._read_system], limits.mirror_files_seconds)
+            self._system_drives = None if isinstance(drives, OSError) else drives
         unread = sorted(self._in_service() - self._fresh)
-        works: list[Callable[[], DiskLabel | None]] = [partial(self._read, *each) for each in unread]
+        works: list[Callable[[], Labelled | None]] = [partial(self._read, *each) for each in unread]
         results = await trio.to_thread.run_sync(at_once, works, limits.mirror_files_seconds) if works else []
-        for (path, directory), label in zip(unread, results, strict=True):
-            if isinstance(label, DiskLabel):
-                self._known = self._known | {path: Labelled(directory, label)}
+        for (path, directory), entry in zip(unread, results, strict=True):
+            if isinstance(entry, Labelled):
+                self._known = self._known | {path: entry}
                 self._fresh.add((path, directory))
         self._known = self._still_valid(self._ports.blobs.usage())
-        is_done = await self._save() and self._fresh.issuperset(unread)
+        is_done = await self._save() and self._fresh.issuperset(unread) and self._system_drives is not None
         self._rest_seconds = NEVER if is_done else limits.disk_label_again_seconds
 
-    def _read(self, path: str, directory: str) -> DiskLabel | None:
+    def _read_system(self) -> set[Drive]:
+        """Raises OSError."""
+        return {drive for path in SYSTEM_PATHS for drive in self._keeper.local_disks.host.label_of(path).drives}
+
+    def _read(self, path: str, directory: str) -> Labelled | None:
         """None: the directory is not there. Raises OSError."""
         folder = Path(path)
 
@@ -106,15 +130,20 @@ class Labelling:
                 return directory_of(folder) == bytes.fromhex(directory)
             return exists(folder / IDENTITY_NAME) or exists(folder / finding.LIST_NAME)
 
-        label = self._keeper.local_disks.host.label_of(folder) if is_there() else None
-        return label if is_there() else None
+        if not is_there():
+            return None
+        host = self._keeper.local_disks.host
+        backing = host.backing_of(Path(os.path.realpath(folder)))
+        label = replace(host.label_of(folder), is_held_by_container=backing.is_held_by_container)
+        is_stand_in = backing.is_on_system_disk or backing.has_lost_disk(self._inner_paths().get(path, ""))
+        return Labelled(directory, label, has_own_disk=not is_stand_in) if is_there() else None
 
     async def _save(self) -> bool:
         """Write the labels that say more than their paths. False: that failed, which no operator has to act on."""
         informative = {
             path: each
             for path, each in self._known.items()
-            if each.label.drives or each.label.mount_point not in ("", mount_name("", path))
+            if each.label not in (DiskLabel(), DiskLabel(mount_name("", path)))
         }
         if informative != self._saved:
             try:

@@ -218,3 +218,19 @@ def test_people_are_told_when_what_a_disk_held_can_no_longer_be_restored():
     assert [after[key] for key in after.keys() - before.keys()] == [
         "What the disk /d3 of n1 held cannot be restored on other disks now."
     ]
+
+
+@pytest.mark.parametrize("cause", [EIO, "[Errno 2] No such file or directory", "[Errno 116] Stale file handle"])
+@pytest.mark.parametrize("is_held", [True, False])
+def test_the_step_has_the_restart_of_a_container_that_holds_the_disk(cause, is_held):
+    labels = {"/d3/blobs": DiskLabel("/d3", is_held_by_container=is_held)}
+    (problem,) = told(failing(one(1, machine(3, 2, out=[3])), cause, disk_labels=labels))
+    assert ("restart the container of n1" in problem) == is_held and "`mys3d disk replace /d3`" in problem
+
+
+def test_a_disk_that_covers_a_directory_of_the_root_is_named_by_its_path_and_may_need_force():
+    labels = {"/d3/blobs": DiskLabel("/")}
+    state = failing(one(1, machine(3, 2, out=[3])), "[Errno 116] Stale file handle", disk_labels=labels)
+    (problem,) = told(state)
+    assert problem.startswith("The disk /d3 of n1 is out") and problem.endswith("before a replacement, add --force.")
+    assert [each.name for each in summary_of(status(state)).disks] == ["/d1", "/d2", "/d3"]

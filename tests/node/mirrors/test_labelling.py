@@ -6,6 +6,7 @@ import pytest
 
 from mys3d.config import BlobsFolder
 from mys3d.disks import devices
+from mys3d.disks.backing import Backing
 from mys3d.disks.labels import DiskLabel, Drive
 from mys3d.disks.local import Host
 from mys3d.node.files import LABELS_FILE
@@ -22,6 +23,8 @@ def box(make_box, monkeypatch: pytest.MonkeyPatch) -> Box:
         (disk / "serial").write_text(disk.name)
 
     def label_of(_: Host, path: Path) -> DiskLabel:
+        if made.root not in path.parents:
+            return DiskLabel("/", (Drive("model", "system"),))
         disk = made.root / path.relative_to(made.root).parts[0]
         file = disk / "serial"
         return DiskLabel(str(disk), (Drive("model", file.read_text() if file.exists() else "system"),))
@@ -29,12 +32,13 @@ def box(make_box, monkeypatch: pytest.MonkeyPatch) -> Box:
     disk_of = devices.disk_of
     monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if made.root in path.parents else "system")
     monkeypatch.setattr(Host, "label_of", label_of)
+    monkeypatch.setattr(Host, "backing_of", lambda *_: Backing())
     return made
 
 
 def serials(node) -> list[str]:
     labels = node.ports.disk_labels(node.ports.blobs.usage())
-    return [labels[path].drives[0].serial for path in sorted(labels)]
+    return ["".join(drive.serial for drive in labels[path].drives) for path in sorted(labels)]
 
 
 @pytest.mark.parametrize("has_blobs", [True, False])
@@ -67,3 +71,38 @@ async def test_a_disk_that_vanishes_while_it_is_read_gets_no_label(box: Box, mon
         label_of, third = Host.label_of, node.ports.blobs.usage().directories[2]
         monkeypatch.setattr(Host, "label_of", lambda *given: box.unplug(3) or label_of(*given))
         assert node.labelling._read(third.path, third.id) is None
+
+
+@pytest.mark.parametrize("serial", ["system", "d1"])
+async def test_a_drive_that_still_works_is_not_named_for_a_failed_directory(box: Box, serial: str) -> None:
+    (box.disks[2] / "serial").write_text(serial)
+    async with box.running() as node:
+        await until(lambda: serials(node) == ["d1", "d2", serial])
+        take_offline(node.ports.blobs.disks, str(box.disks[2] / "blobs"), "it is hidden")
+        assert serials(node) == ["d1", "d2", ""]
+
+
+@pytest.mark.parametrize("backing", [Backing(is_on_system_disk=True), Backing("/mnt/d3/blobs", is_bind_mount=True)])
+async def test_a_drive_that_stood_in_for_a_disk_is_not_named_after_a_restart(
+    box: Box, backing: Backing, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    third = Backing("/blobs")
+    monkeypatch.setattr(Host, "backing_of", lambda _, path: third if box.disks[2] in path.parents else Backing())
+    async with box.running(cluster={"survive": 1}) as node:
+        await node.host_checks.check()
+    third = backing
+    async with box.running() as node:
+        await until(lambda: node.labelling.duty.work.looked_at > 0)
+        await node.labelling._look()
+        assert serials(node) == ["d1", "d2", "d3"]
+    box.unplug(3)
+    async with box.running() as node:
+        assert serials(node) == ["d1", "d2", ""]
+
+
+async def test_a_failed_disk_is_known_to_be_held_by_its_container(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Host, "backing_of", lambda *_: Backing(is_held_by_container=True))
+    async with box.running() as node:
+        await until(lambda: len(serials(node)) == 3)
+        take_offline(node.ports.blobs.disks, path := str(box.disks[2] / "blobs"), "it has failed")
+        assert node.ports.disk_labels(node.ports.blobs.usage())[path].is_held_by_container
