@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from mys3d.model.alerts import Alert, plain
-from mys3d.model.problems import Severity
+from mys3d.model.problems import Kind, Severity
 
 LABEL: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9 .-]{0,39}")  # it is in a header, and outside of code blocks
 
@@ -49,6 +49,19 @@ _TEXT_BYTES_MAX: Final[Mapping[Format, int]] = dict.fromkeys(Format, 3800) | {Fo
 _NTFY_PRIORITIES: Final = {Severity.CRITICAL: "5", Severity.DEGRADED: "4", Severity.WARNING: "3", None: "2"}
 _GOTIFY_PRIORITIES: Final = {Severity.CRITICAL: 9, Severity.DEGRADED: 7, Severity.WARNING: 5, None: 2}
 _DISCORD_NO_EMBEDS: Final = 4
+# What people read of a record that is part of the problem of a disk, when it begins and when it ends.
+_RESTORING: Final = ("what it held is not fully restored yet", "its data no longer waits to be restored")
+_CHECKING: Final = ("the remaining data is being checked", "the check of the remaining data has ended")
+_OF_DIRECTORY: Final = ("one of its directories has a problem", "a problem of one of its directories has ended")
+_UPDATES: Final[Mapping[str, tuple[str, str]]] = {
+    Kind.SHARDS_AWAY: ("the data on it is out of reach", "no data is out of reach on it any more"),
+    Kind.SHARDS_UNREADABLE: ("some objects cannot be read", "the objects that needed it can be read again"),
+    Kind.MIRRORS_MISSING: ("the metadata has too few copies", "the metadata has enough copies again"),
+    Kind.CODING_BLOCKED: ("the redistribution of data waits", "the redistribution of data no longer waits for it"),
+    Kind.SURVIVE_UNMET: ("fewer failures are survived than is set", "the data is spread widely enough again"),
+    **dict.fromkeys((Kind.SHARDS_MISSING, Kind.UNDER_REPLICATED, Kind.DISK_COPIES_MISSING), _RESTORING),
+    **dict.fromkeys((Kind.SHARDS_UNCHECKED, Kind.COPIES_UNCHECKED), _CHECKING),
+}
 _TRIAL: Final = "This is a test. Problems of the cluster, and their end, will be sent here."
 
 
@@ -113,7 +126,10 @@ def message_of(form: Format, sender: Sender, alerts: Sequence[Alert], server: st
 def _paragraph(alert: Alert, *, is_whole: bool) -> str:
     problem = alert.problem
     if alert.part_of:  # its own sentences are in its record
-        return f"UPDATE: The state of the data on {alert.part_of} has changed."
+        begun, ended = _UPDATES.get(problem.kind, _OF_DIRECTORY)
+        if alert.is_resolved:
+            return f"UPDATE on the disk {alert.part_of}: {ended}. This needs no action."
+        return f"UPDATE on the disk {alert.part_of}: {begun}. Follow the step in the alert about that disk."
     if alert.is_resolved:
         return f"RESOLVED: {problem.text}"
     details = (problem.risk, problem.remedy) if is_whole else ()

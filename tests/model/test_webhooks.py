@@ -38,7 +38,9 @@ def test_the_parts_of_a_problem_have_records_and_no_text() -> None:
         ("node-down", None),
     ]
     alone = json.loads(message_of(Format.JSON, SENDER, [part]).body)
-    assert alone["message"].startswith("UPDATE: The state of the data on /d of n2 has changed.")
+    assert alone["message"].startswith("UPDATE on the disk /d of n2: the data on it is out of reach. Follow the step")
+    ended = json.loads(message_of(Format.JSON, SENDER, [replace(part, is_resolved=True)]).body)
+    assert "/d of n2: no data is out of reach on it any more. This needs no action." in ended["message"]
 
 
 def test_json_has_a_record_for_each_alert() -> None:

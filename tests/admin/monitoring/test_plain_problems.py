@@ -16,6 +16,7 @@ from mys3d.health.disks import disk_states
 from mys3d.health.problems import problems_of
 from mys3d.health.reports import tolerance_of
 from mys3d.messages.wire import to_plain
+from mys3d.model import webhooks
 from mys3d.model.body import Unfound
 from mys3d.model.problems import TEMPLATES, by_urgency
 from mys3d.ports import Mirror, Mirrors
@@ -182,6 +183,7 @@ def test_alerts_keep_all_kinds_and_subjects_and_mark_the_parts():
 def test_every_template_that_is_named_exists():
     named = {*module._OF_METADATA, *module._RESTORING, *module._BLOCKED, *module._WAITING, *module._OF_CLUSTER}
     assert {*named, *module._REWORDED} - TEMPLATES.keys() == set()
+    assert {TEMPLATES[each].kind for each in named} <= webhooks._UPDATES.keys(), "an alert has words for each part"
 
 
 @pytest.mark.parametrize(
