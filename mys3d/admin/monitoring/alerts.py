@@ -157,7 +157,7 @@ def survey_of(status: calls.ClusterStatus) -> Survey:
     """Keep all records, as programs expect them, and give people the plain sentences."""
     problems, parts = [], {}
     for plain in plain_problems(status):
-        problems.append(plain.record if plain.disk is None else _worded(plain.record, *plain.explanation))
+        problems.append(_worded(plain.record, *plain.explanation))
         for part in plain.parts:
             if plain.disk is not None and part.severity is Severity.CRITICAL:  # more urgent, and it has its own end
                 text = Message("plain_problems.objects-unreadable", disk=plain.disk)

@@ -100,7 +100,25 @@ def list_disks(data: str | None, as_json: bool) -> None:
     from mys3d.cli.cluster.status_table import disks_table
 
     rich_console().print(disks_table(answer.nodes), crop=False)
+    if any(str(each.reason) or str(each.next_step) for node in answer.nodes for each in node.disks):
+        echo(*map(with_data, _problems_of_disks(call(admin_access(data), calls.Status()))))
     echo(*map(with_data, _below_the_table(answer)))
+
+
+def _problems_of_disks(status: calls.ClusterStatus) -> Iterator[str]:
+    """Yield them in the words of `status`. A disk that fails while it is being removed has no problem there."""
+    from mys3d.admin.monitoring.disk_failures import failure_of
+    from mys3d.admin.monitoring.plain_problems import disk_name, plain_problems
+
+    for problem in plain_problems(status):
+        if problem.disk is not None:
+            text, risk, step = problem.explanation
+            yield from (f"{text} {risk}".rstrip(), f"    {step}")
+    for node in status.nodes:
+        for each in node.disks:
+            if each.state == "leaving" and not each.reason.is_empty:
+                what = Message(failure_of(each.reason).value)
+                yield str(Message("plain_problems.disk-out", disk=disk_name(node.name, [each]), what=what))
 
 
 def _below_the_table(answer: DiskList) -> Iterator[str]:
@@ -109,9 +127,6 @@ def _below_the_table(answer: DiskList) -> Iterator[str]:
     for node in answer.nodes:
         if not node.reachable:
             yield f"{node.name} does not answer, so its disks are not known"
-        for each in node.disks:
-            remark = ". ".join(filter(None, (str(each.reason), str(each.next_step))))
-            yield from [f"{node.name} {each.path}: {remark}"] if remark else []
     yield from dict.fromkeys(line for each in (answer.progress, answer.removal) if each for line in waiting_lines(each))
     yield f"the cluster survives {answer.survives}"
 

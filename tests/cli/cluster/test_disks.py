@@ -19,9 +19,11 @@ from mys3d.health.disks import disk_states
 from mys3d.health.states import DiskState
 from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
+from tests.admin.monitoring.test_plain_problems import EIO, failing, status
 from tests.reports import coded, machine, reports, survive
 
 PROTECTED = reports(1, settings=survive(2), n1=machine(4, 3))
+FAILED = failing(reports(3, down=[3], n1=machine(2, out=[2])))
 
 
 class Node:
@@ -37,6 +39,8 @@ class Node:
         if path == "/disk-tiering-status":
             progress, notes = self.steps.pop(0) if self.steps else StorageProgress(), (verbatim("a note"),)
             return to_plain(Tiering(DiskTiering.ON, verbatim("something"), progress, notes))
+        if path == "/status":
+            return to_plain(status(FAILED))
         if path not in ("/protection", "/disk-list"):
             return to_plain(self.plan) | {"is_begun": not fields.get("dry_run", True)}
         progress = self.steps.pop(0) if self.steps else StorageProgress()
@@ -44,8 +48,7 @@ class Node:
             raise progress
         if path == "/protection":
             return to_plain(msgspec.structs.replace(protection_of(PROTECTED), progress=progress))
-        state = reports(3, down=[3], n1=machine(2, out=[2]))
-        nodes = (NodeDisks(name, name != "n3", disk_states(state, name)) for name in ("n1", "n2", "n3"))
+        nodes = (NodeDisks(name, name != "n3", disk_states(FAILED, name)) for name in ("n1", "n2", "n3"))
         return to_plain(DiskList(tuple(nodes), verbatim("something"), progress))
 
 
@@ -124,7 +127,11 @@ def test_without_a_number_it_shows_the_state(mys3d: Any, node: Node) -> None:
 
 def test_the_list_has_all_nodes_and_the_next_step_of_a_failed_disk(mys3d: Any, node: Node) -> None:
     shown = mys3d("disk", "list").stdout
-    assert "n1 /d2/blobs: EIO. " in shown and "n3 does not answer" in shown and "/d1/blobs" in shown
+    assert "n3 does not answer" in shown and "/d1/blobs" in shown and "Errno" not in shown
+    assert "The disk /d2 of n1 is out of service: reading or writing has failed." in shown
+    (step,) = (line for line in shown.splitlines() if "mys3d disk" in line)
+    assert "`mys3d disk replace /d2" in step and step in mys3d("status").stdout
+    assert json.loads(mys3d("disk", "list", "--json").stdout)["nodes"][0]["disks"][1]["reason"] == EIO
 
 
 @pytest.mark.parametrize(
