@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from mys3d.disks import devices
 from mys3d.disks.backing import Backing
 from mys3d.health.drives import SHARED_DRIVE
+from mys3d.health.states import mount_name
 from mys3d.messages import Message
 from mys3d.model.problems import Kind, Problem, Severity, Template
 
@@ -30,6 +31,7 @@ NO_BARRIERS: Final = replace(
     USB_UNFLUSHED, name="no-barriers", text="hosts.no-barriers", remedy="hosts.no-barriers-remedy"
 )
 MERGERFS: Final = replace(USB_UNFLUSHED, name="mergerfs", text="hosts.mergerfs", remedy="hosts.mergerfs-remedy")
+MERGERFS_BLOBS: Final = replace(MERGERFS, name="mergerfs-blobs", remedy="hosts.mergerfs-blobs-remedy")
 _SYNC_FAULTS: Final[dict[Template, Callable[[Backing], object]]] = {
     USB_UNFLUSHED: lambda backing: backing.unflushed_drives,
     NO_BARRIERS: lambda backing: backing.lacks_barriers,
@@ -77,10 +79,14 @@ class HostDirectory(NamedTuple):
 
 def host_problems(node: str, directories: Sequence[HostDirectory]) -> list[Problem]:
     """Return the warnings about the directories that the node called `node` has in service."""
-    problems = [_sync_problem(each, node, directories) for each in _SYNC_FAULTS]
-    problems += [_shared_target(node, directories), *_unmounted(node, directories)]
+    problems = [*sync_problems(node, directories), _shared_target(node, directories), *_unmounted(node, directories)]
     problems += [_about(UNVERIFIED_SSD, node, [each for each in directories if each.is_unverified_ssd])]
     return list(filter(None, problems))
+
+
+def sync_problems(node: str, directories: Sequence[HostDirectory]) -> list[Problem]:
+    """Return the warnings about syncs that do not reach the disks of these directories."""
+    return list(filter(None, (_sync_problem(each, node, directories) for each in _SYNC_FAULTS)))
 
 
 def backup_problems(node: str, destinations: Sequence[HostDirectory]) -> list[Problem]:
@@ -120,6 +126,10 @@ def _sync_problem(
     template = shown or fault
     open_to_it = (each for each in directories if template.kind not in each.acknowledged)
     affected = [each for each in open_to_it if _SYNC_FAULTS[fault](each.backing)]
+    if template is MERGERFS and (blobs := next((each.path for each in affected if each.holds_blobs), None)):
+        path = mount_name("", str(blobs))
+        data = next((str(each.path) for each in directories if not each.holds_blobs), path)
+        return _about(MERGERFS_BLOBS, node, affected, kind=template.kind, path=path, data=data)
     drives = sorted({drive for each in affected for drive in each.backing.unflushed_drives})
     return _about(template, node, affected, kind=template.kind, drives=", ".join(drives))
 

@@ -82,6 +82,7 @@ def test_a_node_on_mergerfs_warns_until_it_has_moved_to_a_branch(pool: Path, own
         status = wait_for_warnings(node, "syncs-unsafe")
         assert "a power cut can lose acknowledged writes" in status["sentence"]
         assert f"ignores the sync of a directory: {pool / 's3'}." in node.say("status")
+        assert f"`mys3d disk replace {pool / 's3'} NEW --data {pool / 's3'}`" in node.say("status")
         assert node.run("health", "ready").returncode == 0
         assert "mergerfs" in json.loads(node.say("doctor", "--json"))["warnings"][0]
         node.stop()
@@ -95,6 +96,12 @@ def test_a_node_on_mergerfs_warns_until_it_has_moved_to_a_branch(pool: Path, own
         node.data = own_world / "b1" / "new" / "blobs" / "mirror"
         eventually((node.data / "node.json").exists, 120, "the metadata is on the branch")
         wait_for_warnings(node)
+
+
+def test_the_check_of_disks_warns_of_mergerfs_and_judges_nothing(pool: Path) -> None:
+    done = TODAY.run("doctor", "--disks", pool)
+    assert (done.returncode, f"ignores the sync of a directory: {pool}." in done.stderr) == (0, True), done.stderr
+    assert "no figure could be judged" in done.stdout
 
 
 def test_backups_to_mergerfs_work_with_a_warning(

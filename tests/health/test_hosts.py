@@ -72,3 +72,11 @@ def test_blobs_on_the_system_disk_are_doubted_only_beside_disks_of_their_own() -
     assert kinds(own, blobs("/b", SYSTEM, acknowledged=acknowledged)) == []
     assert kinds(own, HostDirectory(Path("/b"), SYSTEM)) == []
     assert kinds(blobs("/a", Backing(is_on_system_disk=True)), blobs("/b", SYSTEM)) == []
+
+
+def test_only_blobs_on_mergerfs_get_the_command_that_moves_them() -> None:
+    pool = Backing(is_mergerfs=True)
+    data = HostDirectory(Path("/pool/s3"), pool)
+    (problem,) = host_problems("n1", [blobs("/pool/s3/blobs", pool), data])
+    assert problem.commands == ("mys3d disk replace /pool/s3 NEW --data /pool/s3",)
+    assert [each.commands for each in (*host_problems("n1", [data]), *backup_problems("n1", [data]))] == [(), ()]

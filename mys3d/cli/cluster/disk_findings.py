@@ -5,13 +5,17 @@ said beside it. A sentence makes the check fail, and a warning does not.
 Source: docs/decisions/0143-doctor-measures-disks.md.
 """
 
+import os
 import re
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 from statistics import median_low
 from typing import Final
 
 from mys3d import limits
 from mys3d.disks import devices
+from mys3d.disks.backing import backing_of
+from mys3d.health import hosts
 from mys3d.messages.units import size
 from mys3d.node.offline.disk_speed import Measurement, Outcome
 
@@ -70,6 +74,25 @@ def warnings(found: Measurements) -> Iterator[str]:
                 f"{_too_fast(path, each)} That proves nothing, because it is a virtual disk, and these often claim to "
                 "rotate. Check that its host passes flushes on."
             )
+
+
+def host_warnings(node: str, acknowledged: devices.Declared, real_paths: Mapping[str, bytes]) -> list[str]:
+    """Return the warnings about syncs that a node gives for these directories. Touches no disk. Raises OSError."""
+    spellings = ((Path(path), Path(os.fsdecode(real))) for path, real in real_paths.items() if real)
+    directories = [
+        hosts.HostDirectory(path, backing_of(real), hosts.acknowledged_at(acknowledged, path, real))
+        for path, real in spellings
+    ]
+    return [each.paragraph for each in hosts.sync_problems(node, directories)]
+
+
+def conclusion(found: Measurements, *, has_warnings: bool) -> str:
+    """Return the last line of a check without problems."""
+    if not any(each.bypasses_cache for each in found.values()):
+        return "no figure could be judged: see the warnings"
+    return (
+        "the figures that were judged show no problem, but see the warnings" if has_warnings else "no problem was found"
+    )
 
 
 def slow_actions(found: Measurements, path: str) -> Iterator[tuple[str, int, int]]:

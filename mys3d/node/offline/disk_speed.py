@@ -72,6 +72,7 @@ class Measurement(msgspec.Struct, frozen=True):
     write_bytes_per_second: int = 0
     read_bytes_per_second: int = 0
     syncs_per_second: float = 0.0  # by their median time
+    real_path: bytes = b""  # without links; empty: the directory was not reached
 
 
 def measure(target: Target) -> Measurement:
@@ -144,7 +145,9 @@ def _refusal(folder: Path, directory: int, markers: tuple[str, ...]) -> Outcome 
 def _described(folder: Path, target: Target) -> Measurement:
     disks = LocalDisks(classes=[(Path(os.fsdecode(path)), name) for path, name in target.classes])
     drives = labels.label_of(folder).drives
-    return Measurement(Outcome.HUNG, "", disks.disk_of(folder), disks.class_of(folder), drives)
+    return Measurement(
+        Outcome.HUNG, "", disks.disk_of(folder), disks.class_of(folder), drives, real_path=os.fsencode(folder.resolve())
+    )
 
 
 def _room_bytes(folder: Path) -> int:

@@ -101,6 +101,14 @@ def test_disks_that_cannot_be_measured_are_named_and_the_check_ends(
     assert os.listdir(hung.folder) == ["lost+found"]
 
 
+def test_the_warnings_of_the_host_are_given_without_a_node_and_a_disk_is_reported_once(new_disk: NewDisk) -> None:
+    folder = new_disk().folder
+    subprocess.run(["mount", "-o", "remount,nobarrier", folder], check=True)
+    shown = typed("doctor", "--disks", folder, folder / "lost+found")
+    assert (shown.exit_code, shown.stderr.count("measured /"), "no problem was found" in shown.stdout) == (0, 1, False)
+    assert f"without write barriers, so its disk gets no cache flushes: {folder}." in shown.stderr
+
+
 def test_an_empty_directory_on_the_system_disk_is_not_written_to(tmp_path: Path) -> None:
     if tmp_path.stat().st_dev != Path("/").stat().st_dev:
         pytest.skip("the temporary directory is not on the system disk")

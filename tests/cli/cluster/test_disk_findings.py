@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from mys3d.cli.cluster.disk_findings import sentences, warnings
+from mys3d.cli.cluster.disk_findings import conclusion, sentences, warnings
 from mys3d.disks.labels import Drive
 from mys3d.node.offline.disk_speed import Measurement, Outcome
 
@@ -64,3 +64,10 @@ def test_a_disk_that_was_not_measured_is_reported_once_with_a_reason(outcome):
     error = "Input/output error" if outcome is Outcome.FAILED else ""
     (sentence,), notes = judged(HARD_DISK, Measurement(outcome, error, "sdb", "hdd"))
     assert (sentence.startswith("/d2 was not measured: "), sentence.endswith(": ."), notes) == (True, False, [])
+
+
+def test_no_problem_is_claimed_only_for_figures_that_were_judged():
+    cached = replace(HARD_DISK, bypasses_cache=False)
+    assert conclusion({"/a": HARD_DISK}, has_warnings=False) == "no problem was found"
+    assert conclusion({"/a": cached}, has_warnings=True).startswith("no figure could be judged")
+    assert conclusion({"/a": HARD_DISK, "/b": cached}, has_warnings=True).endswith("but see the warnings")
