@@ -13,6 +13,7 @@ from tests.harness.disks import LoopDisk, NotHere
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
+SECRET = "secret-of-this-test"
 
 
 @pytest.fixture
@@ -32,11 +33,12 @@ def test_a_mount_point_that_replaces_its_disk_is_a_warning(disks: list[LoopDisk]
     inside.mkdir()
     run_tool("mount", "--bind", str(second.folder), str(inside))
     with node_on(tmp_path, first.folder, inside) as node:
-        node.start(MYS3D_SURVIVE="1")
+        node.start(MYS3D_SURVIVE="1", MINIO_ROOT_USER="root", MINIO_ROOT_PASSWORD=SECRET)
         wait_for_warnings(node)
-        node.say("bucket", "create", "kept")
+        client = node.client("root", SECRET)
+        client.create_bucket(Bucket="kept")
         for number in range(8):
-            node.client().put_object(Bucket="kept", Key=str(number), Body=bytes([number]) * 200_000)
+            client.put_object(Bucket="kept", Key=str(number), Body=bytes([number]) * 200_000)
         node.stop()
         run_tool("umount", str(inside))
         second.unmount()
