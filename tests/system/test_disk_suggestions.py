@@ -128,7 +128,7 @@ def test_the_objects_of_an_unprotected_disk_are_given_up(new_disk: NewDisk, site
     shown(n1, "blobs-unfound")
     refusal = n1.refusal("lost", "--give-up", "--yes")
     assert "mys3d disk list" in refusal and "mys3d remove" not in refusal
-    assert f"`{' '.join(command.split()[:3])} PATH`" in refusal
+    assert f"`{' '.join(command.split()[:3])} PATH --data DIR`" in refusal
     assert "Do not erase it" in asked.ask("disk", "list").output
     assert command in asked.ask("disk", "list", "--json").output
     assert typed(*shlex.split(command)[1:], "--yes", *([] if choice else ["--data", n1.data])).exit_code in (
