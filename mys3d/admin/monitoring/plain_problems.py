@@ -14,6 +14,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.admin.calls import ClusterStatus, NodeState
 from mys3d.admin.monitoring.disk_failures import Failure, failure_of
+from mys3d.admin.monitoring.plain_coding import without_coding_terms
 from mys3d.config.sources import BESIDE_MINIO
 from mys3d.disks.labels import Drive, harmless
 from mys3d.health.states import DiskState, command_directory, mount_name
@@ -56,36 +57,6 @@ _REWORDED: Final = {
     "disk-filling": ("plain_problems.filling", ""),
     "disk-damages": ("plain_problems.damages", ""),
     "unreadable-volumes": ("plain_problems.unreadable-files", "plain_problems.unreadable-files-risk"),
-}
-# The sentences of problems that have the terms of erasure coding, each with its plain one.
-_OF_CODING: Final = {
-    "storage_problems.shards-unreadable": "plain_coding.shards-unreadable",
-    "storage_problems.shards-unreadable-remedy": "plain_coding.shards-unreadable-remedy",
-    "storage_problems.shards-coming": "plain_coding.shards-coming",
-    "storage_problems.shards-coming-risk": "plain_coding.shards-coming-risk",
-    "storage_problems.shards-coming-remedy": "plain_coding.shards-coming-remedy",
-    "storage_problems.shards-blocked": "plain_coding.shards-blocked",
-    "storage_problems.shards-blocked-remedy": "plain_coding.shards-blocked-remedy",
-    "storage_problems.shards-blocked-full-remedy": "plain_coding.shards-blocked-full-remedy",
-    "storage_problems.shards-blocked-retried-remedy": "plain_coding.shards-blocked-retried-remedy",
-    "storage_problems.shards-rebuilding": "plain_coding.shards-rebuilding",
-    "storage_problems.shards-wrong": "plain_coding.shards-wrong",
-    "storage_problems.shards-undecodable": "plain_coding.shards-undecodable",
-    "storage_problems.shards-away": "plain_coding.shards-away",
-    "storage_problems.shards-away-remedy": "plain_coding.shards-away-remedy",
-    "storage_problems.shards-away-disk-remedy": "plain_coding.shards-away-disk-remedy",
-    "storage_problems.shards-away-no-plan-remedy": "plain_coding.shards-away-no-plan-remedy",
-    "storage_problems.shards-away-disk-no-plan-remedy": "plain_coding.shards-away-disk-no-plan-remedy",
-    "storage_problems.shards-unchecked": "plain_coding.shards-unchecked",
-    "storage_problems.survive-unmet": "plain_coding.survive-unmet",
-    "storage_problems.survive-unmet-moving-remedy": "plain_coding.survive-unmet-moving-remedy",
-    "storage_problems.shard-moves-blocked": "plain_coding.shard-moves-blocked",
-    "storage_problems.conversion-blocked": "plain_coding.conversion-blocked",
-    "storage_problems.shard-plan-blocked": "plain_coding.shard-plan-blocked",
-    "storage_problems.shard-plan-blocked-remedy": "plain_coding.shard-plan-blocked-remedy",
-    "cluster_problems.zone-shards-risk": "plain_coding.zone-shards-risk",
-    "cluster_problems.zone-shards-remedy": "plain_coding.zone-shards-remedy",
-    "cluster_problems.node-down-former-risk": "plain_coding.node-down-former-risk",
 }
 _CLAUSES: Final = {
     "status.shards-missing": "plain_problems.data-missing",
@@ -328,10 +299,6 @@ def _command(record: Problem, path: str, *, is_forced: bool = False) -> Message:
     return Message(command, path=path, data=command_directory(record.values.get("data", "DIR")))
 
 
-def _without_coding_terms(sentence: Message) -> Message:
-    return Message(_OF_CODING[sentence.id], **sentence.values) if sentence.id in _OF_CODING else sentence
-
-
 def _reworded(problems: Sequence[Problem], status: ClusterStatus) -> Iterator[PlainProblem]:
     """Name the disk in the problems of a directory, and join those that then say the same."""
     directories = {f"{node.name}:{each.path}": (node.name, [each]) for node in status.nodes for each in node.disks}
@@ -344,7 +311,7 @@ def _reworded(problems: Sequence[Problem], status: ClusterStatus) -> Iterator[Pl
                 problem, problem.explanation._replace(remedy=Message("plain_problems.wait-for-metadata"))
             )
         else:
-            yield PlainProblem(problem, Explanation(*map(_without_coding_terms, problem.explanation)))
+            yield PlainProblem(problem, Explanation(*map(without_coding_terms, problem.explanation)))
     for (template, name), (first, *others) in same.items():
         text, risk = _REWORDED[template]
         _, own_risk, remedy = first.explanation
