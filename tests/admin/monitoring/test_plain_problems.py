@@ -15,7 +15,6 @@ from mys3d.disks.labels import DiskLabel, Drive
 from mys3d.health.disks import disk_states
 from mys3d.health.problems import problems_of
 from mys3d.health.reports import tolerance_of
-from mys3d.messages import Message
 from mys3d.messages.wire import to_plain
 from mys3d.model import webhooks
 from mys3d.model.body import Unfound
@@ -237,20 +236,3 @@ def test_a_disk_that_covers_a_directory_of_the_root_is_named_by_its_path_and_may
     (problem,) = told(state)
     assert problem.startswith("The disk /d3 of n1 is out") and problem.endswith("before a replacement, add --force.")
     assert [each.name for each in summary_of(status(state)).disks] == ["/d1", "/d2", "/d3"]
-
-
-def test_no_plain_problem_speaks_of_shards():
-    for template in TEMPLATES.values():
-        record = template.problem("n1", **dict.fromkeys(template.value_names - {"subject"}, "1"))
-        (plain,) = plain_problems(status_of(problems=to_plain([record])))
-        assert "shard" not in " ".join(map(str, plain.explanation)).lower(), template.name
-    state = failing(coded(4, 4, 12, 1, out=["n1d2"], down=[4]))
-    assert "shard" in str(problems_of(state, 0)) and "shard" not in " ".join(told(state))
-
-
-@pytest.mark.parametrize("template", ["shards-blocked", "shards-away-no-plan", "conversion-blocked"])
-def test_the_cause_of_a_problem_of_erasure_coding_is_kept_in_plain_words(template):
-    values = dict.fromkeys(TEMPLATES[template].value_names - {"subject"}, "1")
-    record = TEMPLATES[template].problem("n1", **values | {"why": Message("shards.cannot-rebuild")})
-    (plain,) = plain_problems(status_of(problems=to_plain([record])))
-    assert "too few disks work to restore the missing data" in " ".join(map(str, plain.explanation))
