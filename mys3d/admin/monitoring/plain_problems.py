@@ -233,7 +233,7 @@ def _explain(
 
 def _works_otherwise(disk: _FailedDisk, failure: Failure) -> bool:
     """True if the file system of the failed directories is still in use."""
-    point = disk.directories[0].mount_point
+    point = own_mount_point(disk.directories[0])
     if point == "/" and failure is Failure.MISSING:
         return True
     return bool(point) and any(each.mount_point == point and each.state != "offline" for each in disk.node.disks)
@@ -271,7 +271,8 @@ def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
             return Message("plain_problems.use-again", command=_command(record, first.metadata_path), node=node)
         is_full = failure is Failure.NO_SPACE
         return Message("plain_problems.free-space-for-metadata" if is_full else "plain_problems.wait")
-    shares_disk = _works_otherwise(disk, failure)
+    may_be_former = failure is Failure.FOREIGN  # a node forgets a disk that has been replaced
+    shares_disk = _works_otherwise(disk, failure) and not may_be_former  # --force would adopt another node's blobs
     if failure in _STEPS:
         step = _STEPS[failure]
     elif is_needed:  # the node keeps such a disk open, so it cannot be unmounted for a repair
@@ -280,7 +281,6 @@ def _step(disk: _FailedDisk, failure: Failure, is_needed: bool) -> Message:
         step = "plain_problems.use-again" if shares_disk else _MOUNTS.get(failure, "plain_problems.exchange")
     step = _IN_CONTAINER.get(step, step) if first.is_held_by_container else step
     message = Message(step, command=_command(record, short_path(first), is_forced=shares_disk), node=node)
-    may_be_former = failure is Failure.FOREIGN and not shares_disk  # a node forgets a disk that has been replaced
     return Message("plain_problems.force-if-former", step=message) if may_be_former else message
 
 

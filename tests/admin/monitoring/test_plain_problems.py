@@ -236,3 +236,13 @@ def test_a_disk_that_covers_a_directory_of_the_root_is_named_by_its_path_and_may
     (problem,) = told(state)
     assert problem.startswith("The disk /d3 of n1 is out") and problem.endswith("before a replacement, add --force.")
     assert [each.name for each in summary_of(status(state)).disks] == ["/d1", "/d2", "/d3"]
+
+
+@pytest.mark.parametrize("point", ["/", "/m"])
+def test_force_is_never_the_plain_step_for_a_disk_that_may_be_of_another_node(point):
+    fields, cause = machine(2, 2), "[Errno 116] Stale file handle"
+    first, second = fields["disk"].directories
+    covered = directory(path="/m/x", disk="d1", mount_point=point, offline=cause, size_bytes=0)
+    (problem,) = told(one(1, fields | {"disk": disk(replace(first, mount_point=point), second, covered)}))
+    assert "`mys3d disk replace /m/x`" in problem and problem.endswith("before a replacement, add --force.")
+    assert problem.startswith("The disk /m/x of n1" if point == "/" else "The directory /m/x on the disk /m of n1")
