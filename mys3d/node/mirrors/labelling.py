@@ -2,7 +2,7 @@
 
 Invariant: a label is kept only if the directory was still at its path after the label had been read, so it is never
 that of the disk below an empty mount point. It ends when another directory takes that path. A directory that is
-out of service is never given a drive that still works, or that only stood in for its disk.
+out of service is never given a drive known to work, or that only stood in for its disk.
 """
 
 import os
@@ -49,7 +49,7 @@ class Labelling:
     def __init__(self, ports: Ports, keeper: Keeper, inner_paths: Callable[[], Mapping[str, str]]) -> None:
         """`inner_paths`: where each directory has been within its file system."""
         self._inner_paths: Final = inner_paths
-        self._system_drives: set[Drive] | None = None  # None: they have not been read yet
+        self._system_drives: set[tuple[Drive, ...]] | None = None  # None: they have not been read yet
         self._ports: Final = ports
         self._keeper: Final = keeper
         self._home: Final = str(keeper.config.named_data)
@@ -72,12 +72,13 @@ class Labelling:
         """Return the labels of the blob directories and of the data directory, by path. Waits for no disk."""
         known = self._still_valid(usage)
         serving = {each.path for each in usage.directories if not each.offline} | set(map(str, self._keeper.current))
-        working = {drive for path in known.keys() & serving for drive in known[path].label.drives}
-        working |= self._system_drives or set()
+        working = {known[path].label.drives for path in known.keys() & serving} | (self._system_drives or set())
 
         def of_failed(entry: Labelled) -> DiskLabel:
-            suspects = tuple(drive for drive in entry.label.drives if drive not in working)
-            return replace(entry.label, drives=suspects if entry.has_own_disk else ())
+            """A RAID may work without one of its drives, so it vouches for none of them alone."""
+            suspects = tuple(drive for drive in entry.label.drives if (drive,) not in working)
+            is_suspect = entry.has_own_disk and entry.label.drives not in working
+            return replace(entry.label, drives=suspects if is_suspect else ())
 
         return {path: each.label if path in serving else of_failed(each) for path, each in known.items()}
 
@@ -117,9 +118,9 @@ class Labelling:
         is_done = await self._save() and self._fresh.issuperset(unread) and self._system_drives is not None
         self._rest_seconds = NEVER if is_done else limits.disk_label_again_seconds
 
-    def _read_system(self) -> set[Drive]:
+    def _read_system(self) -> set[tuple[Drive, ...]]:
         """Raises OSError."""
-        return {drive for path in SYSTEM_PATHS for drive in self._keeper.local_disks.host.label_of(path).drives}
+        return {self._keeper.local_disks.host.label_of(path).drives for path in SYSTEM_PATHS}
 
     def _read(self, path: str, directory: str) -> Labelled | None:
         """None: the directory is not there. Raises OSError."""

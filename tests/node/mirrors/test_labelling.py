@@ -106,3 +106,21 @@ async def test_a_failed_disk_is_known_to_be_held_by_its_container(box: Box, monk
         await until(lambda: len(serials(node)) == 3)
         take_offline(node.ports.blobs.disks, path := str(box.disks[2] / "blobs"), "it has failed")
         assert node.ports.disk_labels(node.ports.blobs.usage())[path].is_held_by_container
+
+
+@pytest.mark.parametrize("serial", ["d3", ""])
+async def test_a_raid_that_works_does_not_vouch_for_each_of_its_drives(
+    box: Box, serial: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The root is mirrored over two data drives. The failed directory is on one of them, or on the RAID itself."""
+    label_of, raid = Host.label_of, DiskLabel("/", (Drive("model", "d2"), Drive("model", "d3")))
+
+    def with_raid(host: Host, path: Path) -> DiskLabel:
+        is_on_raid = box.root not in path.parents or (not serial and box.disks[2] in path.parents)
+        return raid if is_on_raid else label_of(host, path)
+
+    monkeypatch.setattr(Host, "label_of", with_raid)
+    async with box.running() as node:
+        await until(lambda: len(serials(node)) == 3)
+        take_offline(node.ports.blobs.disks, str(box.disks[2] / "blobs"), "it has failed")
+        assert serials(node) == ["d1", "d2", serial]
