@@ -54,6 +54,7 @@ class LeavingDisk(msgspec.Struct, frozen=True):
     node: str  # its name
     path: str  # as in `DiskState`
     mount_point: str  # empty: it is not known
+    has_backups: bool = False  # a backup schedule has its destination there
 
 
 class StoragePlan(msgspec.Struct, frozen=True):

@@ -58,6 +58,7 @@ from mys3d.model.authors import Author
 from mys3d.model.shards import DirectoryId
 from mys3d.ports import DirectoryUsage, DiskUsage, Ports, last_shards
 from mys3d.ports.disks import NewDisk, refusal_for
+from mys3d.registry.schedules import schedules
 
 UseData = Callable[[bool], Awaitable[None]]  # begin or stop keeping the metadata in the data directory
 
@@ -397,7 +398,7 @@ async def _carry_out(
     reports = reports.with_warnings(await ports.predict_warnings(_planned(reports, change).directories))
     stored = await stored_now(ports, reports, has_shards=has_coding(reports))
     plan = await computed(partial(_plan, reports, configured, change, stored), has_shards=has_coding(reports))
-    plan = msgspec.structs.replace(plan, leaving=_leaving_disk(reports, change))
+    plan = msgspec.structs.replace(plan, leaving=_leaving_disk(ports, reports, change))
     if dry_run:
         return plan
     with _driver_refusals():
@@ -406,13 +407,14 @@ async def _carry_out(
     return msgspec.structs.replace(plan, notes=(*plan.notes, *warnings), is_begun=True)
 
 
-def _leaving_disk(reports: Reports, change: _Change) -> LeavingDisk | None:
+def _leaving_disk(ports: Ports, reports: Reports, change: _Change) -> LeavingDisk | None:
     if change.removed is not None and change.removed.offline:
         return None
     path = change.unmirrored if change.removed is None else change.removed.path
+    destinations = {each.mount for each in schedules(ports.registry.view()) if each.node == ports.node}
     for each in disk_states(reports, reports.node):
         if each.path == path and each.state != "offline":
-            return LeavingDisk(reports.named([reports.node]), path, each.mount_point)
+            return LeavingDisk(reports.named([reports.node]), path, each.mount_point, each.mount_point in destinations)
     return None
 
 

@@ -26,7 +26,7 @@ from mys3d.cli.profiles import path_at_node
 from mys3d.cli.suggestions import with_data
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
 from mys3d.config.minio_server import expanded
-from mys3d.health.states import DiskState
+from mys3d.health.states import DiskState, mount_name
 from mys3d.messages import Message
 from mys3d.messages.units import counted, size, span
 
@@ -106,7 +106,7 @@ def list_disks(data: str | None, as_json: bool) -> None:
 
 
 def _problems_of_disks(status: calls.ClusterStatus) -> Iterator[str]:
-    """Yield them in the words of `status`. A disk that fails while it is being removed has no problem there."""
+    """Yield them in the words of `status`. A failed mirror on a disk that is being removed has no problem there."""
     from mys3d.admin.monitoring.disk_failures import failure_of
     from mys3d.admin.monitoring.plain_problems import disk_name, plain_problems
 
@@ -118,7 +118,7 @@ def _problems_of_disks(status: calls.ClusterStatus) -> Iterator[str]:
         for each in node.disks:
             if each.state == "leaving" and not each.reason.is_empty:
                 what = Message(failure_of(each.reason).value)
-                yield str(Message("plain_problems.disk-out", disk=disk_name(node.name, [each]), what=what))
+                yield str(Message("plain_problems.metadata-out", disk=disk_name(node.name, [each]), what=what))
 
 
 def _below_the_table(answer: DiskList) -> Iterator[str]:
@@ -347,8 +347,10 @@ def _release_lines(leaving: LeavingDisk, state: DiskList) -> Iterator[str]:
         return
     if any(each.path == leaving.path for each in disks):
         yield f"{leaving.node} still uses {leaving.path}: keep its disk mounted"
-    elif point in ("", "/"):
+    elif point == "/" or point not in (leaving.path, mount_name("", leaving.path)):  # as /home, which has much more
         yield f"{leaving.node} no longer uses {leaving.path}"
+    elif leaving.has_backups:
+        yield f"{leaving.node} no longer uses {leaving.path}, but keep {point} mounted: a backup schedule uses it"
     elif any(_may_need(each, leaving) for each in disks):
         yield f"{leaving.node} no longer uses {leaving.path}, but keep {point} mounted: the node may have more on it"
     else:

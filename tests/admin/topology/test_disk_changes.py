@@ -20,9 +20,10 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.filesystem import modes
 from mys3d.limits import MIB
 from mys3d.model.authors import Author
+from mys3d.model.schedules import Schedule
 from mys3d.ports import Mirror, Mirrors
 from mys3d.registry import queries
-from mys3d.registry.commands import ChangeSettings
+from mys3d.registry.commands import ChangeSettings, PutSchedule
 from tests.blobs.machine import Machine, take_offline
 from tests.harness.waiting import until
 from tests.messages.sentences import sentences
@@ -237,3 +238,13 @@ async def test_a_replacement_that_is_repeated_or_swapped_is_recognised(operating
         assert (await operator(swapped)).action.is_a("disks.replacing"), "the old disk may be used again"
         take_offline(disks.blobs.disks, new, "for the test")
         assert (await operator(swapped)).leaving is None
+
+
+async def test_a_plan_knows_that_backups_go_to_the_disk_that_is_emptied(operating):
+    async with operating("abc", 1) as (operator, disks):
+        request, ports = calls.RemoveDisk(disks.path("c")), operator.ports
+        point = (await operator(request)).leaving.mount_point
+        for name, mount, expected in (("usb", "/mnt/usb", False), ("beside", point, True)):
+            schedule = Schedule(1, name, f"{mount.rstrip('/')}/backups", 600, 0, node=ports.node, mount=mount)
+            await ports.registry.propose(PutSchedule(schedule, 0))
+            assert (await operator(request)).leaving.has_backups is expected

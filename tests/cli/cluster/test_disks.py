@@ -12,15 +12,16 @@ from mys3d.admin.calls import DiskList, LeavingDisk, NodeDisks, StorageProgress,
 from mys3d.admin.topology.plans import Stored
 from mys3d.admin.topology.survive import plan_survive, protection_of
 from mys3d.cli import admin_client
-from mys3d.cli.cluster.disks import _release_lines, _result_lines, progress_line
+from mys3d.cli.cluster.disks import _problems_of_disks, _release_lines, _result_lines, progress_line
 from mys3d.cli.failure import Exit, Failure
 from mys3d.config.cluster_settings import DiskTiering
 from mys3d.health.disks import disk_states
 from mys3d.health.states import DiskState
 from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
+from mys3d.ports import Mirror, Mirrors
 from tests.admin.monitoring.test_plain_problems import EIO, failing, status
-from tests.reports import coded, machine, reports, survive
+from tests.reports import coded, directory, disk, machine, reports, survive
 
 PROTECTED = reports(1, settings=survive(2), n1=machine(4, 3))
 FAILED = failing(reports(3, down=[3], n1=machine(2, out=[2])))
@@ -195,6 +196,8 @@ def test_a_removal_ends_with_the_disk_that_may_be_unmounted(mys3d: Any, node: No
     node.plan = msgspec.structs.replace(node.plan, leaving=LeavingDisk("n1", "/d7/blobs", "/d7"))
     assert mys3d("disk", "remove", "/d7", "--yes").stdout.endswith("/d7, which may now be unmounted\n")
     assert "unmounted" not in mys3d("disk", "remove", "/d7", "--yes", "--no-wait").stdout
+    node.plan = msgspec.structs.replace(node.plan, leaving=LeavingDisk("n1", "/d7/blobs", "/d7", has_backups=True))
+    assert mys3d("disk", "remove", "/d7", "--yes").stdout.endswith("keep /d7 mounted: a backup schedule uses it\n")
 
 
 @pytest.mark.parametrize(
@@ -215,3 +218,19 @@ def test_a_disk_may_be_unmounted_only_if_its_node_has_nothing_on_it(point: str, 
     nodes = (NodeDisks("n1", True, (remaining,)), NodeDisks("n2", True, (namesake,)))
     (line,) = _release_lines(LeavingDisk("n1", "/d7/blobs", point), DiskList(nodes, verbatim(""), StorageProgress()))
     assert line.endswith(ending)
+
+
+def test_a_file_system_that_has_more_than_the_directory_is_not_given_up() -> None:
+    """It may have the state directory, the settings or the program."""
+    nodes = (NodeDisks("n1", True, (DiskState("/d1/blobs", "d1", "ok", "current"),)),)
+    leaving = LeavingDisk("n1", "/home/me/store/blobs", "/home")
+    (line,) = _release_lines(leaving, DiskList(nodes, verbatim(""), StorageProgress()))
+    assert line == "n1 no longer uses /home/me/store/blobs"
+
+
+def test_a_disk_that_is_being_emptied_is_not_called_failed_because_of_its_mirror() -> None:
+    fields, leaving = machine(2, 2), directory(path="/d3/blobs", disk="d3", device=3, is_leaving=True)
+    mirrors = Mirrors(2, (*fields["mirrors"].each, Mirror("/d3/blobs/mirror", ("d3",), False, EIO)))
+    state = reports(1, n1=fields | {"disk": disk(*fields["disk"].directories, leaving), "mirrors": mirrors})
+    (line,) = _problems_of_disks(status(state))
+    assert line.startswith("The disk /d3 of n1 has no current copy of the metadata")
