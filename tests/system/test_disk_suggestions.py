@@ -145,7 +145,8 @@ def test_the_objects_of_an_unprotected_disk_are_given_up(new_disk: NewDisk, site
 def test_the_commands_for_the_disks_of_another_machine_name_its_directory(new_disk: NewDisk, site: Site) -> None:
     n1 = start(site, *(new_disk() / "blobs" for _ in range(4)))
     n2, second, third = site.machine(), new_disk(), new_disk()
-    n2.home = new_disk()  # nodes at one address that share a disk fail together
+    n2.data = new_disk() / "node data"  # nodes at one address that share a disk fail together
+    n2.settings["MYS3D_DATA"] = str(n2.data)
     n2.serve("join", "-", "--name", "n2", "--blobs", new_disk() / "blobs", given=n1.token())
     follow(n1, shown(n1, "too-few-disks-elsewhere")["commands"][0], second)
     wait_for_sentence(n1, "no data is lost if 1 node and 1 disk fail")
