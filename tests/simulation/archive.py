@@ -34,6 +34,7 @@ class Archive:
     def __init__(self, world: "World") -> None:
         self.kept: dict[str, bytes] = {}
         self.fillers: list[str] = []  # all that may exist
+        self.is_being_freed = False  # True while the end of the run deletes all fillers
         self.filled_count = 0  # how often they have filled a disk
         self._world = world
         self._dice = Random(world.dice.random())
@@ -97,6 +98,8 @@ class Archive:
         size, refusals_count = self._dice.choice((PUSHED_BYTES, 3 * limits.blob_bytes_max)), 0
         while refusals_count < REFUSALS_MAX and len(self.fillers) < count_max:
             await self._world.hold.sleep(0)
+            if self.is_being_freed:  # each deletion makes room for another object, so neither would end
+                break
             self.fillers.append(key := self.new_key("filler"))
             why = await attempt(self._node(), _putting(key, self._dice.randbytes(size)))
             refusals_count = refusals_count + 1 if why else 0

@@ -395,10 +395,12 @@ class World:
 
     async def _delete_fillers(self, seconds: float) -> None:
         """Raises Unavailable when deletions fail for so long."""
+        self.archive.is_being_freed = True
         with trio.move_on_after(seconds):
             while self.archive.fillers:
                 await self.archive.free()
                 await trio.sleep(0.5)
+            self.archive.is_being_freed = False
             return
         raise Unavailable(f"the objects that fill the disks could not be deleted within {seconds} s")
 
