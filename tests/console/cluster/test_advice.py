@@ -24,7 +24,7 @@ def test_each_original_is_still_said() -> None:
     quoted = {
         piece for room in rooms for path in (package / room).rglob("*.py") for piece in path.read_text().split('"')
     }
-    assert ENTRIES.keys() - quoted == set()
+    assert ENTRIES.keys() - quoted == {"plans.emptying"}  # nodes of 0.13 still say it
 
 
 def test_no_command_is_named_that_has_a_control() -> None:
