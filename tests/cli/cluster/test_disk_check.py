@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -109,12 +110,13 @@ def test_the_warnings_of_the_host_are_given_without_a_node_and_a_disk_is_reporte
     assert f"without write barriers, so its disk gets no cache flushes: {folder}." in shown.stderr
 
 
-def test_an_empty_directory_on_the_system_disk_is_not_written_to(tmp_path: Path) -> None:
-    if tmp_path.stat().st_dev != Path("/").stat().st_dev:
-        pytest.skip("the temporary directory is not on the system disk")
-    (tmp_path / "disk1").mkdir()
-    assert outcomes(checked(f"{tmp_path}/disk{{1...2}}")[1]) == ["system-disk", "failed"]
-    assert os.listdir(tmp_path) == ["disk1"]
+def test_an_empty_directory_on_the_system_disk_is_not_written_to() -> None:
+    if Path("/var/tmp").stat().st_dev != Path("/").stat().st_dev:
+        pytest.skip("/var/tmp is not on the system disk")
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:  # `tmp_path` is in memory
+        Path(folder, "disk1").mkdir()
+        assert outcomes(checked(f"{folder}/disk{{1...2}}")[1]) == ["system-disk", "failed"]
+        assert os.listdir(folder) == ["disk1"]
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
