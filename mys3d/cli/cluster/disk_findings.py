@@ -55,7 +55,7 @@ def sentences(found: Measurements) -> Iterator[str]:
         for action, own, usual in slow_actions(found, path):
             yield (
                 f"{path} {action} {size(own)}/s, and the other disks of its class {size(usual)}/s. Measure again "
-                "without load. If it stays so slow, and is no slower model, check the drive and its cable."
+                "without load. If it is still slower than its model should be, check the drive and its cable."
             )
 
 

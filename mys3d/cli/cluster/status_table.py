@@ -238,7 +238,7 @@ def _removal(status: ClusterStatus) -> list[Text]:
 
 
 def waiting_lines(progress: StorageProgress) -> list[str]:
-    """Return a line for each piece of work, and for each obstacle."""
+    """Return one line for each step in progress, and one for each reason why the change is blocked."""
     work = [f"in progress: {each}" for each in progress.waits_for]
     return work + [f"blocked: {each}" for each in progress.obstacles]
 

@@ -1,4 +1,4 @@
-"""Whatever the removal of a disk waits for is named, as work if it ends by itself and else as an obstacle."""
+"""The status of a disk removal lists the steps in progress, and what blocks it until an operator acts."""
 
 from dataclasses import replace
 
