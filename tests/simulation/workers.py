@@ -128,16 +128,21 @@ class Worker:
         self.kill()
 
     async def serve(self, event: Event, request: Request) -> None:
+        own_line, is_cut_off = self.gateway._front.line, False
         token = SPENT.set(Spent(event=event))  # with it a barrier brings the row of the object
         try:
             await self._until_killed(partial(self.gateway._app, {"request": request}, None, None))
         except* (Broken, Gone):
-            if not self.is_killed and not self.desk.line.is_closed:
+            if self.is_killed or self.desk.line.is_closed:
+                self.kill()
+            elif not own_line.is_closed:
                 raise  # the node has failed in a call
-            self.kill()
+            # Otherwise the worker is ending: a stopping node has cancelled it before the node's own end of the line, or
+            # it has failed, which `Workers._live` reports unless it counts as killed.
+            is_cut_off = True
         finally:
             SPENT.reset(token)
-        if self.is_killed:
+        if is_cut_off or self.is_killed:
             raise OutcomeUnknown(b"")
 
     async def _until_killed(self, work: Callable[[], object]) -> None:
