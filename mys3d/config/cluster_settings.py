@@ -63,6 +63,13 @@ class DiskTiering(enum.StrEnum):
     ON = "on"
 
 
+class DropLeadingSlash(enum.StrEnum):
+    """Whether new buckets ignore slashes at the start of a key."""
+
+    OFF = "off"
+    ON = "on"
+
+
 class About(msgspec.Struct, frozen=True):
     """What a setting does, and its valid values. Stored rows are not checked against it, so bounds may become
     narrower."""
@@ -227,6 +234,13 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
             "node has both. `mys3d disk tiering` shows the effects of a change first"
         ),
     ] = DiskTiering.OFF
+    drop_leading_slash: Annotated[
+        DropLeadingSlash,
+        About(
+            "`on`: every new bucket ignores slashes at the start of a key, as MinIO does, so `/a` and `a` are one "
+            "object. Existing buckets do not change"
+        ),
+    ] = DropLeadingSlash.OFF
 
     @property
     def is_tiered(self) -> bool:

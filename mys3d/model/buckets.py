@@ -58,6 +58,7 @@ class Bucket(msgspec.Struct, frozen=True, array_like=True):
     highest_snapshot: int = 0  # the highest id that saved rows may have, also of a deleted snapshot; 0: there are none
     compresses: bool = False  # new objects and parts, unless they are encrypted
     has_alarm: bool = False  # its deletes and overwrites are counted, for the alarm for mass changes
+    drops_leading_slash: bool = False  # as in MinIO, "/a" names the key "a", and no stored key begins with a slash
 
     @property
     def charges_requesters(self) -> bool:

@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.config.cluster_settings import DropLeadingSlash
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import Acl, Grants, Ownership, PublicAccessBlock
 from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
@@ -18,7 +19,7 @@ from mys3d.model.changes import Stream
 from mys3d.model.cors import CorsRule
 from mys3d.model.locks import Lock, LockRules
 from mys3d.model.names import BucketId, BucketName, UserId
-from mys3d.registry import counters, deleted_buckets, faults, keys, members, users
+from mys3d.registry import cluster, counters, deleted_buckets, faults, keys, members, users
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, BucketMade, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -36,6 +37,7 @@ class BucketNameRow(msgspec.Struct, frozen=True, array_like=True):
     newest_snapshot: int = 0
     highest_snapshot: int = 0
     has_alarm: bool = False
+    drops_leading_slash: bool = False
 
 
 class OrphansRow(msgspec.Struct, frozen=True, array_like=True):
@@ -176,10 +178,8 @@ def buckets_of(reader: Reader, owner: UserId, after: str, limit: int) -> list[Bu
 
 def put_bucket(tx: Transaction, record: Bucket) -> None:
     tx.put(keys.bucket(record.name), encode(record))
-    snapshots = record.newest_snapshot, record.highest_snapshot, record.has_alarm
-    row = BucketNameRow(
-        FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days, *snapshots
-    )
+    later = record.newest_snapshot, record.highest_snapshot, record.has_alarm, record.drops_leading_slash
+    row = BucketNameRow(FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days, *later)
     tx.put(keys.bucket_name(record.id), encode(row))
 
 
@@ -284,6 +284,7 @@ class CreateBucket(msgspec.Struct, frozen=True, array_like=True, tag="mb"):
             grants=self.grants,
             ownership=self.ownership,
             lock=LockRules() if self.has_locks else None,
+            drops_leading_slash=cluster.settings(tx).drop_leading_slash is DropLeadingSlash.ON,
         )
         put_bucket(tx, bucket)
         counters.begin(tx, bucket)

@@ -12,6 +12,7 @@ from mys3d.config.cluster_settings import (
     AutoEncryption,
     ClusterSettings,
     DiskTiering,
+    DropLeadingSlash,
     ErasureCoding,
     SingleMachineWrites,
     WriteQuorum,
@@ -269,6 +270,7 @@ class ChangeSettings(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     erasure_coding_after_ms: int | None = None
     maintenance_window: str | None = None
     disk_tiering: DiskTiering | None = None
+    drop_leading_slash: DropLeadingSlash | None = None
 
     def fault(self) -> str:
         return next(filter(None, (fault_of(name, value) for name, value in _given(self).items())), "")
