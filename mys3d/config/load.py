@@ -3,6 +3,7 @@
 Law: every value is read before anything is refused, so an operator sees all mistakes at once.
 """
 
+import base64
 import tomllib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
@@ -94,6 +95,8 @@ def load_config(
     config = replace(
         config,
         webhooks=tuple(minio.webhooks),
+        minio_restrictions=minio.restrictions,
+        minio_kms_secret=base64.b64decode(found.values.get("minio_kms_secret", "")),
         origin=Origin(sources.directory, sources.toml_name, found.written),
         is_region_named="region" in found.values,
         minio_compatible=found.values.get("minio_compatible"),

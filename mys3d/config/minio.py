@@ -12,10 +12,11 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS, fault_of
+from mys3d.config.minio_access import ACCESS_VARIABLES
 from mys3d.config.minio_server import Read, Reading, Texts, console_address, options, s3_address, volumes
 from mys3d.config.record import Problem, Webhook
 from mys3d.config.sources import DOTENV_NAME
-from mys3d.config.values import read_console_url
+from mys3d.config.values import KEY_IN_BASE64, read_console_url
 from mys3d.config.variables import ENV_FILE, Variables
 from mys3d.messages import Message
 
@@ -82,7 +83,7 @@ def _auto_encryption(text: str, _: Reading) -> Texts:
 
 
 def _key_name(variable: str, *, has_secret: bool = False) -> Read:
-    """The name of MinIO's default key. Its secret, after the colon in `NAME:SECRET`, is neither used nor shown."""
+    """The name of MinIO's default key. Its secret, after the colon in `NAME:SECRET`, is never shown."""
 
     def read(text: str, reading: Reading) -> Texts:
         name, colon, _ = text.partition(":")
@@ -167,6 +168,7 @@ class Found:
     remarks: list[str] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
     webhooks: list[Webhook] = field(default_factory=list)
+    restrictions: dict[str, str] = field(default_factory=dict)  # those of ACCESS_VARIABLES that are set
 
 
 def read_minio(variables: Variables, read_file: Callable[[Path], str], *, has_data: bool, has_vault: bool) -> Found:
@@ -180,6 +182,7 @@ def read_minio(variables: Variables, read_file: Callable[[Path], str], *, has_da
         _leave_to_clients(named, found)
     _add_secrets(named, read_file, found)
     _take_webhooks(named, found)
+    _note_restrictions(named, found)
     for name in _KEY_NAMES if has_vault else ():
         if named.pop(name, None):
             found.remarks.append(str(Message("config.key-name-ignored", name=name)))
@@ -231,6 +234,14 @@ def _add_secrets(named: dict[str, tuple[str, str]], read_file: Callable[[Path], 
             continue
         if text:
             named[name] = (text, where)
+
+
+def _note_restrictions(named: dict[str, tuple[str, str]], found: Found) -> None:
+    """Keep what a cluster with `minio_access` follows."""
+    found.restrictions = {name: named[name][0] for name in ACCESS_VARIABLES if name in named}
+    text, where = named.get(_KMS_SECRET, ("", ""))
+    if KEY_IN_BASE64.fullmatch(secret := text.partition(":")[2]):
+        found.texts["minio_kms_secret"] = (secret, where)
 
 
 def _take_webhooks(named: dict[str, tuple[str, str]], found: Found) -> None:

@@ -130,6 +130,8 @@ class NodeConfig:
     openid: OpenId | None = None  # None: people sign in by password or key
     kubernetes: Kubernetes | None = None  # None: all providers are asked alike
     kms: Kms | None = None  # None: the keys of encrypted objects are in the registry
+    minio_kms_secret: bytes = field(default=b"", repr=False)  # the key of MINIO_KMS_SECRET_KEY; empty: there is none
+    minio_restrictions: Mapping[str, str] = field(default_factory=dict, repr=False)  # see minio_access.py
     slow_request_ms: int = limits.slow_request_ms  # slower requests have a line in the log; 0: none
     log_keep_entries: int = limits.log_keep_entries  # applied entries of the Raft log kept for nodes that lag a little
     buckets: tuple[tuple[str, str], ...] = ()  # created at start, each with what everyone may do there

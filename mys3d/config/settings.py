@@ -258,6 +258,9 @@ SETTINGS: Final = (
     Setting("kms_role_id", "kms.role_id", values.read_text, "the id of an AppRole", "none"),
     # The secret ID of that AppRole.
     Setting("kms_secret_id", "kms.secret_id", values.read_text, "a secret id", "none", is_secret=True),
+    # The key of MINIO_KMS_SECRET_KEY, without its name. It opens the users on MinIO's volume. With `minio_access`, new
+    # encrypted objects cannot be read without it, so every node needs it.
+    Setting("minio_kms_secret", "kms.minio_secret", values.read_key, "32 bytes in Base64", "none", is_secret=True),
     # The port for connections between nodes, which use TLS.
     Setting("peers_port", "peers.port", values.read_port, _PORTS, "s3.port + 2"),
     # How object data travels between nodes: in large encrypted `records`, in standard `tls`, or unencrypted with

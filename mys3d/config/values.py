@@ -35,6 +35,7 @@ _SECRET_KEY: Final = re.compile(r"[\x21-\x7e]{8,128}")
 _HTTPS: Final = re.compile(r"https://.*")
 _URL_PATH: Final = re.compile(r"(?:/(?!\.\.?(?:/|$))[A-Za-z0-9._~-]+)*")  # one that browsers send as it is
 _ISSUER: Final = re.compile(r"https?://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[!-~]*)?")
+KEY_IN_BASE64: Final = re.compile(r"[A-Za-z0-9+/]{43}=")
 _ROLE: Final = re.compile(r"arn:aws:iam::[0-9]{12}:role/[!-~]{1,512}")
 _SCOPES: Final = re.compile(r"[!#-\[\]-~ ]+")  # RFC 6749, 3.3
 _SIZE: Final = re.compile(r"(\d+(?:\.\d+)?)\s*([A-Za-z]*)")
@@ -253,6 +254,11 @@ def read_key_server(value: object, strict: bool) -> str:
     """An endpoint. Keys travel to it, so a bare host means https."""
     text = read_text(value, strict)
     return read_endpoint(text if "://" in text else f"https://{text}", strict)
+
+
+def read_key(value: object, strict: bool) -> str:
+    """A key of 256 bits in Base64."""
+    return _matching(KEY_IN_BASE64, read_text(value, strict))
 
 
 def read_mount(value: object, strict: bool) -> str:

@@ -19,6 +19,7 @@ from mys3d.iam.sts_sessions import SECONDS_MIN, PolicyArn, PolicyText, begin, is
 from mys3d.iam.sts_tags import Marks
 from mys3d.iam.sts_trust import Role, account_of, check_trusted, find_role, is_placeholder, role_of
 from mys3d.iam.wire import Parameters
+from mys3d.limits import own_session_seconds_max
 from mys3d.model.access import role_id
 from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
@@ -26,14 +27,13 @@ from mys3d.policy.facts import Principal
 from mys3d.s3.xml import Tree
 
 SessionName = Annotated[str, Meta(pattern=r"^[A-Za-z0-9_+=,.@-]{2,64}\Z")]
-_OWN_SECONDS_MAX: Final = 604_800  # of a session without a role, as in MinIO
 _CHAINED_SECONDS_MAX: Final = 3600  # of a role that a role assumes
 
 
 class OfSession(Parameters, frozen=True, kw_only=True):
     """What every session of a role may be told."""
 
-    duration_seconds: Annotated[int, Meta(ge=SECONDS_MIN, le=_OWN_SECONDS_MAX)] = 3600
+    duration_seconds: Annotated[int, Meta(ge=SECONDS_MIN, le=own_session_seconds_max)] = 3600
     policy: PolicyText = ""
     policy_arns: Annotated[tuple[PolicyArn, ...], Meta(max_length=10)] = ()
 

@@ -325,6 +325,7 @@ console_users_rows: Final = 100  # Rows of the list of users, before a search is
 console_audit_keys_max: Final = 3  # Keys of one DeleteObjects request in its row of the audit log.
 console_live_rows_max: Final = 500  # Requests that a browser keeps in the live view.
 console_session_seconds: Final = 12 * 3600  # How long a console session lasts.
+own_session_seconds_max: Final = 7 * 24 * 3600  # The longest STS session without a role.
 # Objects in a zip download. Their rows and its directory take 10 MB, besides the names.
 zip_objects_max: Final = 10_000
 zip_name_bytes_max: Final = 2 * MIB  # The total size of the keys in a zip download. Each is in memory three times.

@@ -75,18 +75,19 @@ def unseal(secret: str, body: bytes) -> bytes:
         raise BrokenSeal("expected a body that is encrypted with the secret key of the caller")
     salt, nonce = body[:SALT_BYTES], body[SALT_BYTES + 1 : _HEAD_BYTES]
     derive, kind = _ALGORITHMS[body[SALT_BYTES]]
-    return _decrypt(kind(derive(secret.encode(), salt)), nonce, body[_HEAD_BYTES:])
+    return decrypt_pieces(kind(derive(secret.encode(), salt)), nonce, body[_HEAD_BYTES:])
 
 
 def decrypt_stream(key: bytes, pieces: bytes) -> bytes:
     """Pieces without a head, whose key is used only once and so has a nonce of zeros. Raises BrokenSeal."""
-    return _decrypt(AESGCM(key), bytes(NONCE_BYTES), pieces)
+    return decrypt_pieces(AESGCM(key), bytes(NONCE_BYTES), pieces)
 
 
-def _decrypt(cipher: Cipher, nonce: bytes, body: bytes) -> bytes:
+def decrypt_pieces(cipher: Cipher, nonce: bytes, body: bytes) -> bytes:
+    """Raises BrokenSeal."""
     bound = cipher.encrypt(_numbered(nonce, 0), b"", b"")
     size = _PIECE_BYTES + _TAG_BYTES
-    starts = range(0, len(body), size)
+    starts = range(0, max(1, len(body)), size)  # even an empty text has one piece
     try:
         return b"".join(
             cipher.decrypt(

@@ -569,6 +569,7 @@ class Ports:
     publisher: Callable[[], Publisher] = _no_publisher  # makes one for a message broker
     backups: Backups = field(default_factory=NoBackups)
     key_server: KeyServer | None = None  # None: the key ring wraps data keys
+    minio_kms_secret: bytes = field(default=b"", repr=False)  # as in `NodeConfig`
 
 
 @dataclass(frozen=True, slots=True)
@@ -588,6 +589,7 @@ class GatewayPorts:
     delegate: Delegate
     pace: Pace = field(default_factory=Pace)
     downloads: Downloads = field(default_factory=Downloads)
+    minio_kms_secret: bytes = field(default=b"", repr=False)
 
 
 ObjectPorts = Ports | GatewayPorts

@@ -29,7 +29,7 @@ from mys3d.importer.source import (
     Unreadable,
     Unusable,
 )
-from mys3d.importer.volume import settings, users
+from mys3d.importer.volume import kms, settings, users
 from mys3d.importer.volume.blocks import Blocks
 from mys3d.importer.volume.bodies import Body
 from mys3d.importer.volume.drive import Drive, is_bucket_name, recognise
@@ -44,17 +44,20 @@ from mys3d.ports import Clock, Ports
 _VERSION_BYTES: Final = 2048  # about what the records of a version take in memory
 _PART_BYTES: Final = 256  # and those of each of its parts
 _IAM: Final = (SYSTEM, b"config", b"iam")
+_CONFIGURATION: Final = "config.json"
 _NO_IAM: Final = Message("import_volume.no-users", path=shown(_IAM))
 
 
 async def open_volume(ports: Ports, path: Path) -> Source:
     """Raises Unusable."""
-    return Volume(ports.clock, await trio.to_thread.run_sync(recognise, path))
+    return Volume(ports.clock, await trio.to_thread.run_sync(recognise, path), ports.minio_kms_secret)
 
 
 class Volume:
-    def __init__(self, clock: Clock, drive: Drive) -> None:
+    def __init__(self, clock: Clock, drive: Drive, kms_secret: bytes = b"") -> None:
+        """`kms_secret`: the key of MINIO_KMS_SECRET_KEY, with which MinIO encrypts its users. Empty: it is unknown."""
         self._clock = clock
+        self._kms_secret = kms_secret
         self._drive = drive
         self._layout: Layout = Fs() if drive.is_fs else Xl()
         self._blocks = Blocks(drive.top)
@@ -110,13 +113,19 @@ class Volume:
                 names = (*_IAM, *folder.encode().split(b"/"))
                 async with aclosing(self._keys(names, "")) as keys:
                     async for key in keys:
-                        files[key.key] = await self._document(names, key)
+                        path = f"config/iam/{folder}/{key.key}"
+                        files[key.key] = kms.decrypted(await self._document(names, key), path, self._kms_secret)
                         size += len(key.key) + len(files[key.key])
                         if size > limits.minio_iam_bytes_max:
                             raise Unreadable(Message("import_volume.users-too-large", most=limits.minio_iam_bytes_max))
             return await trio.to_thread.run_sync(users.export, stored, self._clock.now())
         except Unreadable as error:
             return IamSetup(unreadable=str(error))
+
+    async def configuration(self, kms_secret: bytes) -> bytes | None:
+        """What `mc admin config set` has stored. None: there is no such file. Raises Unreadable, Unavailable."""
+        data = (await self._system_files((SYSTEM, b"config"), [_CONFIGURATION])).get(_CONFIGURATION)
+        return None if data is None else kms.decrypted(data, f"config/{_CONFIGURATION}", kms_secret)
 
     async def histories(self, bucket: str, after: str = "") -> AsyncGenerator[History, None]:
         async with aclosing(self._keys(_bucket_path(bucket), after)) as keys:

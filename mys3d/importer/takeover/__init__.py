@@ -1,0 +1,1 @@
+"""Takes over the volume of a stopped MinIO at the first start of a node."""
