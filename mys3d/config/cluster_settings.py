@@ -70,6 +70,20 @@ class DropLeadingSlash(enum.StrEnum):
     ON = "on"
 
 
+class MinioAccess(enum.StrEnum):
+    """Whether the cluster allows no more than MinIO does."""
+
+    OFF = "off"
+    ON = "on"
+
+
+class RootAccess(enum.StrEnum):
+    """Whether root's access key and service accounts are accepted."""
+
+    OFF = "off"
+    ON = "on"
+
+
 class About(msgspec.Struct, frozen=True):
     """What a setting does, and its valid values. Stored rows are not checked against it, so bounds may become
     narrower."""
@@ -241,6 +255,25 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
             "object. Existing buckets do not change"
         ),
     ] = DropLeadingSlash.OFF
+    minio_access: Annotated[
+        MinioAccess,
+        About(
+            "`on`: as in MinIO, new ACLs are ignored, new bucket policies concern unsigned requests only, and a start "
+            "follows a changed root key and MinIO's variables that restrict access. A cluster that takes over "
+            "MinIO's volume starts with `on`"
+        ),
+    ] = MinioAccess.OFF
+    root_access: Annotated[
+        RootAccess,
+        About(
+            "`off`: root's access key, its sessions and its service accounts are refused. Commands on the machine of "
+            "a node still work. With `minio_access`, MINIO_API_ROOT_ACCESS sets it"
+        ),
+    ] = RootAccess.ON
+
+    @property
+    def has_minio_access(self) -> bool:
+        return self.minio_access is MinioAccess.ON
 
     @property
     def is_tiered(self) -> bool:

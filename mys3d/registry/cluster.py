@@ -14,6 +14,8 @@ from mys3d.config.cluster_settings import (
     DiskTiering,
     DropLeadingSlash,
     ErasureCoding,
+    MinioAccess,
+    RootAccess,
     SingleMachineWrites,
     WriteQuorum,
     fault_of,
@@ -271,6 +273,8 @@ class ChangeSettings(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     maintenance_window: str | None = None
     disk_tiering: DiskTiering | None = None
     drop_leading_slash: DropLeadingSlash | None = None
+    minio_access: MinioAccess | None = None
+    root_access: RootAccess | None = None
 
     def fault(self) -> str:
         return next(filter(None, (fault_of(name, value) for name, value in _given(self).items())), "")

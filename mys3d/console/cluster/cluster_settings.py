@@ -32,10 +32,12 @@ from mys3d.console.frame.visit import Visit, page
 from mys3d.model.members import Member
 from mys3d.registry import queries
 
+# The first three need a plan, and the others could lock the visitor out.
+_NOT_OFFERED: Final = ("survive", "erasure_coding", "disk_tiering", "minio_access", "root_access")
 OFFERED: Final = {
     name: setting
     for name, setting in CLUSTER_SETTINGS.items()
-    if not setting.about.is_for_tests and name not in ("survive", "erasure_coding", "disk_tiering")
+    if not setting.about.is_for_tests and name not in _NOT_OFFERED
 }
 _LEAST: Final = {"gc_period_ms": limits.console_gc_period_ms_min, "dead_after_ms": limits.console_dead_after_ms_min}
 _RATE: Final = "repair_bytes_per_second"

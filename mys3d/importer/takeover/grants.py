@@ -45,7 +45,7 @@ class _Entry(msgspec.Struct, frozen=True):
     value: str
 
 
-_Configuration = Mapping[str, Mapping[str, Sequence[_Entry] | None] | None]  # by subsystem and target
+_Configuration = dict[str, Mapping[str, Sequence[_Entry] | None] | None]  # by subsystem and target
 
 
 async def refusals(config: NodeConfig, volume: Volume) -> list[Message]:

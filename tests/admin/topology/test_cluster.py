@@ -33,6 +33,8 @@ async def test_settings_are_shown_and_changed_one_by_one(make_grid: MakeGrid) ->
         "maintenance_window": "",
         "disk_tiering": "off",
         "drop_leading_slash": "off",
+        "minio_access": "off",
+        "root_access": "on",
     }  # fmt: skip
     await change_settings(grid[0].ports, calls.Settings(straggler_ms=100))
     changed = await change_settings(grid[2].ports, calls.Settings(WriteQuorum.ALL))
