@@ -5,9 +5,12 @@ set -eu
 
 case ${1:-} in
     '') set -- start ;;
-    minio | mys3d) shift ;;                       # docker run IMAGE minio server /data
+    minio | mys3d)                                # docker run IMAGE minio server /data
+        case "$*" in 'minio -v' | 'minio --version') exec "$@" ;; esac
+        shift ;;
     sh | bash | */*) exec "$@" ;;
-    -*) set -- server "$@" ;;
+    -v | --version) exec minio "$@" ;;
+    -*) case " $* " in *' server '*) ;; *) set -- server "$@" ;; esac ;;
 esac
 
 data=${MYS3D_DATA:-${MYS3D_DEFAULT_DATA:-/data}}

@@ -198,6 +198,11 @@ def test_words_for_minio_mean_the_same(tmp_path: Path) -> None:
         assert enter(tmp_path, *words, "/data", "--console-address", ":9001").stdout == serving
     assert enter(tmp_path).stdout == "mys3d start\n"
     assert enter(tmp_path, "sh", "-c", "echo $0 is a shell").stdout == "sh is a shell\n"
+    assert enter(tmp_path, "--quiet", "server", "/data").stdout == "mys3d --quiet server /data\n"
+    (tmp_path / "bin" / "minio").write_text((DOCKER / "minio").read_text())
+    (tmp_path / "bin" / "minio").chmod(0o755)
+    for words in (["minio", "--version"], ["--version"]):
+        assert enter(tmp_path, *words).stdout.startswith("minio version RELEASE.2025-")
 
 
 @pytest.mark.parametrize(

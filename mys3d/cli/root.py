@@ -126,6 +126,7 @@ COMMANDS: Final = {
     "version": ("mys3d.cli.root", "version", "Print the version."),
     "help": ("mys3d.cli.root", "help_command", "Show the help of a command, or a page of the manual."),
 }
+_OWN_OPTIONS: Final = ("-h", "--help", "-V", "--version", "--profile", "--")
 
 
 class LazyGroup(OnDemand):
@@ -164,7 +165,11 @@ class LazyGroup(OnDemand):
             sys.exit((Exit.INTERRUPTED if is_interrupted else Exit.FAILED).value)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """--profile may also stand before the command, as with the AWS CLI. It is passed on to the command."""
+        """--profile may also stand before the command, as with the AWS CLI, and MinIO's options before `server`. They
+        are passed on to the command."""
+        at = next((index for index, word in enumerate(args) if word in COMMANDS), 0)
+        if at and args[at] == "server" and args[0].startswith("-") and args[0].partition("=")[0] not in _OWN_OPTIONS:
+            args = ["server", *args[:at], *args[at + 1 :]]
         count = 2 if args[:1] == ["--profile"] else 1 if args and args[0].startswith("--profile=") else 0
         option, words = args[:count], args[count:]
         end = words.index("--") if "--" in words else len(words)

@@ -29,7 +29,7 @@ from mys3d.config.remembered import REMEMBERED, REMEMBERED_NAME, absolute, plain
 from mys3d.config.settings import PLACEHOLDERS, SETTINGS, Setting, is_placeholder
 from mys3d.config.sources import DATA_NAME, DOTENV_NAME, Sources
 from mys3d.config.toml_text import TomlText, read_toml
-from mys3d.config.values import origin_of_url, read_origin
+from mys3d.config.values import UnusableCharacter, origin_of_url, read_origin
 from mys3d.config.variables import ENV_FILE, read_variables
 
 T = TypeVar("T")
@@ -75,7 +75,7 @@ def load_config(
     minio = read_minio(variables, sources.read_file, has_data=has_data, has_vault=has_vault)
     found.problems += [*variables.problems, *minio.problems]
     found.notes += variables.notes
-    found.warnings += minio.remarks
+    found.warnings += [*variables.warnings, *minio.remarks]
     for setting in SETTINGS:
         _take(setting, flags, variables.found, minio.texts, toml, found)
     _go_on(found, sources, read_remembered)
@@ -148,9 +148,10 @@ def _read(setting: Setting, text: str, where: str, found: _Found, *, may_be_plac
     try:
         found.values[setting.name] = setting.read(text, False)
         found.written[setting.name] = text
-    except ValueError:
+    except ValueError as error:
         found.broken.add(setting.name)
-        found.problems.append(Problem(where, f"{_subject(setting)} must be {setting.expected}, {_seen(setting, text)}"))
+        message = f"{_subject(setting)} must be {setting.expected}, {_seen(setting, text, error)}"
+        found.problems.append(Problem(where, message))
 
 
 def _read_toml_value(setting: Setting, toml: TomlText, found: _Found) -> None:
@@ -163,9 +164,9 @@ def _read_toml_value(setting: Setting, toml: TomlText, found: _Found) -> None:
     try:
         found.values[setting.name] = setting.read(value, True)
         found.written[setting.name] = value
-    except ValueError:
+    except ValueError as error:
         found.broken.add(setting.name)
-        message = f"{setting.path} must be {setting.expected}, {_seen(setting, value)}"
+        message = f"{setting.path} must be {setting.expected}, {_seen(setting, value, error)}"
         advice = ": remove the quotes" if _is_valid_without_quotes(setting, value) else ""
         found.problems.append(toml.problem_at(setting.path, message + advice))
 
@@ -219,7 +220,9 @@ def _subject(setting: Setting) -> str:
     return setting.name.replace("_", " ")
 
 
-def _seen(setting: Setting, value: object) -> str:
+def _seen(setting: Setting, value: object, error: ValueError | None = None) -> str:
+    if isinstance(error, UnusableCharacter):
+        return f"found {error}"
     if setting.is_secret or "@" in str(value):  # http://user:password@host
         return f"found {len(str(value))} characters"
     return f'found "{value}"' if isinstance(value, str) else f"found {value}"

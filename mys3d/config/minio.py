@@ -13,10 +13,10 @@ from typing import Final
 
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS, fault_of
 from mys3d.config.minio_access import ACCESS_VARIABLES
-from mys3d.config.minio_server import Read, Reading, Texts, console_address, options, s3_address, volumes
+from mys3d.config.minio_server import Read, Reading, Texts, console_address, is_on, options, s3_address, volumes
 from mys3d.config.record import Problem, Webhook
 from mys3d.config.sources import DOTENV_NAME
-from mys3d.config.values import KEY_IN_BASE64, read_console_url
+from mys3d.config.values import KEY_IN_BASE64, Reader, read_console_url, read_domains, read_origins, read_region
 from mys3d.config.variables import ENV_FILE, Variables
 from mys3d.messages import Message
 
@@ -29,6 +29,7 @@ _KEY_NAMES: Final = (_KMS_SECRET, "MINIO_KMS_KES_KEY_NAME", "MINIO_KMS_SSE_KEY")
 _KNOWN_TO_ALL: Final = "minioadmin"
 _WITH_PATH: Final = re.compile(r"(https?://[^/]+)(/.*[^/].*)")
 _PARITY: Final = re.compile(r"EC:([0-9]{1,2})")
+_NO_ORIGIN: Final = "https://none.invalid"  # no page has it (RFC 2606); an empty list would mean all origins
 _BETWEEN: Final = re.compile(r"[,;\s]+")
 
 
@@ -52,15 +53,53 @@ def _redirect(text: str, reading: Reading) -> Texts:
 
 def _browser(text: str, _: Reading) -> Texts:
     """Switched off, the admin port stays on loopback, whatever MINIO_CONSOLE_ADDRESS says."""
-    if text.lower() not in ("on", "off", "true", "false", "1", "0"):
-        raise ValueError("is on or off")
-    return {"admin_bind": "127.0.0.1"} if text.lower() in ("off", "false", "0") else {}
+    return {} if is_on(text) else {"admin_bind": "127.0.0.1"}
 
 
-def _prometheus(text: str, _: Reading) -> Texts:
+def _prometheus(text: str, reading: Reading) -> Texts:
+    """As with MinIO, anything but `public` keeps the metrics closed, even that word in quotes."""
     if text.lower() not in ("jwt", "public"):
-        raise ValueError("is jwt or public")
+        reading.remarks.append(f"MINIO_PROMETHEUS_AUTH_TYPE is neither jwt nor public, so scrapes need a token: {text}")
     return {"s3_metrics_open": str(text.lower() == "public").lower()}
+
+
+def _usable(entries: list[str], read: Reader, variable: str, expected: str, reading: Reading) -> str:
+    """The entries that `read` accepts, with commas between them. MinIO starts with the others, which match nothing."""
+    usable = []
+    for entry in dict.fromkeys(filter(None, entries)):
+        try:
+            read(entry, False)
+        except ValueError:
+            reading.remarks.append(f"{variable}: {entry} is ignored, expected {expected}")
+        else:
+            usable.append(entry)
+    return ",".join(usable)
+
+
+def _domains(text: str, reading: Reading) -> Texts:
+    entries = [entry.strip().lower() for entry in text.split(",")]
+    usable = _usable(entries, read_domains, "MINIO_DOMAIN", "a host name without scheme or port", reading)
+    return {"domain": usable} if usable else {}
+
+
+def _region(variable: str) -> Read:
+    def read(text: str, reading: Reading) -> Texts:
+        usable = _usable([text], read_region, variable, "a region such as us-east-1", reading)
+        return {"region": usable} if usable else {}
+
+    return read
+
+
+def _origins(text: str, reading: Reading) -> Texts:
+    """In MinIO, the star of `*.example.org` also covers the scheme."""
+    entries = []
+    for entry in map(str.strip, text.split(",")):
+        lacks_scheme = entry.startswith("*") and entry != "*" and "://" not in entry
+        entries += [f"http://{entry}", f"https://{entry}"] if lacks_scheme else [entry]
+    expected = "an origin such as https://app.example.org, with at most one *"
+    return {
+        "cors_origins": _usable(entries, read_origins, "MINIO_API_CORS_ALLOW_ORIGIN", expected, reading) or _NO_ORIGIN
+    }
 
 
 def _parity(text: str, reading: Reading) -> Texts:
@@ -77,9 +116,7 @@ def _parity(text: str, reading: Reading) -> Texts:
 
 
 def _auto_encryption(text: str, _: Reading) -> Texts:
-    if text.lower() not in ("on", "off", "true", "false", "1", "0", "enabled", "disabled"):
-        raise ValueError("is on or off")
-    return {"auto_encryption": "on" if text.lower() in ("on", "true", "1", "enabled") else "off"}
+    return {"auto_encryption": "on" if is_on(text) else "off"}
 
 
 def _key_name(variable: str, *, has_secret: bool = False) -> Read:
@@ -117,11 +154,9 @@ VARIABLES: Final[dict[str, Read]] = {
     "MINIO_BROWSER": _browser,
     "MINIO_SERVER_URL": _as("endpoint"),
     "MINIO_BROWSER_REDIRECT_URL": _redirect,
-    "MINIO_DOMAIN": _as("domain"),
-    "MINIO_REGION_NAME": _as("region"),
-    "MINIO_REGION": _as("region"),
-    "MINIO_SITE_REGION": _as("region"),
-    "MINIO_API_CORS_ALLOW_ORIGIN": _as("cors_origins"),
+    "MINIO_DOMAIN": _domains,
+    **{name: _region(name) for name in ("MINIO_REGION_NAME", "MINIO_REGION", "MINIO_SITE_REGION")},
+    "MINIO_API_CORS_ALLOW_ORIGIN": _origins,
     "MINIO_PROMETHEUS_AUTH_TYPE": _prometheus,
     "MINIO_DEFAULT_BUCKETS": _default_buckets,
     "MINIO_STORAGE_CLASS_STANDARD": _parity,
@@ -249,11 +284,13 @@ def _take_webhooks(named: dict[str, tuple[str, str]], found: Found) -> None:
     for variable in sorted(each for each in named if f"{each}_".startswith(f"{_WEBHOOK}ENABLE_")):
         (switch, where), ending = named.pop(variable), variable.removeprefix(f"{_WEBHOOK}ENABLE")
         address, token = (named.pop(f"{_WEBHOOK}{word}{ending}", ("", ""))[0] for word in ("ENDPOINT", "AUTH_TOKEN"))
-        if switch.lower() in ("off", "false", "0"):
+        try:
+            if not is_on(switch):
+                continue
+        except ValueError as error:
+            found.problems.append(Problem(where, str(error)))
             continue
-        if switch.lower() not in ("on", "true", "1"):
-            found.problems.append(Problem(where, "is on or off"))
-        elif not address.startswith(("http://", "https://")):
+        if not address.startswith(("http://", "https://")):
             found.problems.append(Problem(where, f"needs a URL in {_WEBHOOK}ENDPOINT{ending}"))
         else:
             found.webhooks.append(Webhook(ending[1:] or "_", address, token))

@@ -30,8 +30,18 @@ class Reading:
 Texts = dict[str, str]  # name of a setting -> text for its reader
 Read = Callable[[str, Reading], Texts]  # raises ValueError with what is wrong
 
+ANY_PORT: Final = "0"
+_ON: Final = ("1", "t", "true", "on", "enabled")
+_OFF: Final = ("0", "f", "false", "off", "disabled", "no")
 _RANGE: Final = re.compile(r"\{(\d+)\.\.\.(\d+)\}")
 _HOW_NODES_MEET: Final = Message("config.other-machines")
+
+
+def is_on(text: str) -> bool:
+    """Read a switch in any of MinIO's spellings. Raises ValueError."""
+    if text.lower() not in (*_ON, *_OFF):
+        raise ValueError("is on or off")
+    return text.lower() in _ON
 
 
 def volumes(paths: Sequence[str]) -> Texts:
@@ -63,8 +73,12 @@ def s3_address(text: str, _: Reading) -> Texts:
 
 
 def console_address(text: str, _: Reading) -> Texts:
-    """`:9001` opens the console to other machines, as with MinIO."""
-    return {"admin_bind": "0.0.0.0", **_address(text, "admin_bind", "admin_port")}
+    """`:9001` opens the console to other machines, as with MinIO. Port 0 and no address leave the choice to us."""
+    found = _address(text or f":{ANY_PORT}", "admin_bind", "admin_port")
+    if found["admin_port"] == ANY_PORT:
+        del found["admin_port"]
+        return found
+    return {"admin_bind": "0.0.0.0", **found}
 
 
 def _address(text: str, host_name: str, port_name: str) -> Texts:
@@ -128,6 +142,7 @@ OPTIONS: Final = (
     Option("quiet", "", quiet, "Log warnings and errors only."),
     Option("json", "", json_lines, "Log one JSON object per line."),
     Option("anonymous", "", without_effect(""), "Has no effect: the log never contains secrets."),
+    *(Option(name, "", without_effect("")) for name in ("compat", "no-compat")),
     Option("config", "FILE", refused("MinIO's YAML is not read: name the directory, and put settings in cluster.toml")),
     Option("config-dir", "DIR", without_effect("MinIO's directory of configuration is not read"), short="C"),
     Option("license", "FILE", without_effect("")),
@@ -149,6 +164,29 @@ _BY_FLAG: Final = {f"--{each.name}": each for each in OPTIONS} | {
 }
 
 
+def in_gnu_style(words: Iterable[str]) -> list[str]:
+    """Rewrite the forms that only Go's parser takes: `-address :9000`, `-S=DIR` and `--quiet=true`.
+
+    Raises ValueError that begins with the option.
+    """
+    rest = iter(words)
+    found: list[str] = []
+    for word in rest:
+        if word == "--":
+            return [*found, word, *rest]
+        flag, equals, value = word.partition("=")
+        option = _BY_FLAG.get(flag) or _BY_FLAG.get(f"-{flag}")
+        if option is None or not flag.startswith("-"):
+            found.append(word)
+        elif option.metavar:
+            found += [f"--{option.name}", *([value] if equals else itertools.islice(rest, 1))]
+        elif equals and value.lower() not in (*_ON, *_OFF):
+            raise ValueError(f"{flag} is true or false")
+        elif not equals or is_on(value):
+            found.append(f"--{option.name}")
+    return found
+
+
 def read_options(given: Iterable[tuple[Option, str]], reading: Reading) -> dict[str, tuple[str, str]]:
     """Settings of options that were typed: name -> (text, where). Raises ValueError that begins with the option."""
     found: dict[str, tuple[str, str]] = {}
@@ -166,7 +204,7 @@ def options(text: str, reading: Reading) -> Texts:
     long = [each.name + ("=" if each.metavar else "") for each in OPTIONS]
     short = "".join(each.short + ":" for each in OPTIONS if each.short)
     try:
-        pairs, paths = getopt.gnu_getopt(shlex.split(text), short, long)
+        pairs, paths = getopt.gnu_getopt(in_gnu_style(shlex.split(text)), short, long)
     except getopt.GetoptError as error:
         raise ValueError(f"has arguments that `minio server` does not take: {error}") from error
     found = read_options(((_BY_FLAG[flag], value) for flag, value in pairs), reading)

@@ -30,8 +30,11 @@ _MACHINE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,252}")  # as long as 
 _REGION: Final = re.compile(r"[A-Za-z0-9_-]{1,32}")
 _HOST: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9.-]*)|[0-9A-Fa-f:.]+")
 _ORIGIN: Final = re.compile(r"\*|[a-z][a-z0-9+.-]{0,31}://[\x21-\x2b\x2d-\x7e]+")
-_ACCESS_KEY: Final = re.compile(r"[^\s/,=&\"']{3,128}")  # a slash or comma would break the Authorization header
-_SECRET_KEY: Final = re.compile(r"[\x21-\x7e]{8,128}")
+_ACCESS_KEY: Final = re.compile(r"[^,]{3,128}")  # a comma would break the Authorization header
+_NOT_IN_KEYS: Final = re.compile(
+    r"^\s|\s\Z|[\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]"
+)  # files and headers would lose these
+_BEARER_TOKEN: Final = re.compile(r"[\x21-\x7e]{8,128}")
 _HTTPS: Final = re.compile(r"https://.*")
 _URL_PATH: Final = re.compile(r"(?:/(?!\.\.?(?:/|$))[A-Za-z0-9._~-]+)*")  # one that browsers send as it is
 _ISSUER: Final = re.compile(r"https?://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[!-~]*)?")
@@ -49,6 +52,10 @@ LOG_LEVELS: Final = ("debug", "info", "warning", "error")
 LOG_FORMATS: Final = ("text", "json")
 BULKS: Final = ("records", "tls", "plain")
 ACCESS: Final = ("none", "download", "upload", "public")  # the words of `mc anonymous set`; public: both
+
+
+class UnusableCharacter(ValueError):
+    """Says what is wrong with a value that may be secret, for which the length alone would mislead."""
 
 
 def read_text(value: object, strict: bool) -> str:
@@ -202,11 +209,29 @@ def read_region(value: object, strict: bool) -> str:
 
 
 def read_access_key(value: object, strict: bool) -> str:
-    return _matching(_ACCESS_KEY, read_text(value, strict))
+    return _matching(_ACCESS_KEY, _read_key(value, strict))
 
 
 def read_secret_key(value: object, strict: bool) -> str:
-    return _matching(_SECRET_KEY, read_text(value, strict))
+    """Blanks and any letters are allowed, and the length counts in bytes, as in MinIO."""
+    text = _read_key(value, strict)
+    if not 8 <= len(text.encode()) <= 256:
+        raise ValueError("too short or too long")
+    return text
+
+
+def _read_key(value: object, strict: bool) -> str:
+    text = read_text(value, strict)
+    if _NOT_IN_KEYS.search(text):
+        raise UnusableCharacter("a control character, a blank at one end, or bytes that are not UTF-8")
+    return text
+
+
+def read_bearer_token(value: object, strict: bool) -> str:
+    text = read_text(value, strict)
+    if not all("!" <= character <= "~" for character in text):
+        raise UnusableCharacter("a blank or a character that is not ASCII")
+    return _matching(_BEARER_TOKEN, text)
 
 
 def read_endpoint(value: object, strict: bool) -> str:

@@ -26,6 +26,10 @@ def files(**contents: str) -> Callable[[Path], str]:
         ("MINIO_CONSOLE_ADDRESS", ":9090", "admin_bind", ("0.0.0.0", 9090)),
         ("MINIO_CONSOLE_ADDRESS", "0.0.0.0:9090", "admin_bind", ("0.0.0.0", 9090)),
         ("MINIO_BROWSER", "off", "admin_bind", ("127.0.0.1", 9001)),
+        ("MINIO_BROWSER", "disabled", "admin_bind", ("127.0.0.1", 9001)),
+        ("MINIO_CONSOLE_ADDRESS", ":0", "admin_bind", ("127.0.0.1", 9001)),
+        ("MINIO_OPTS", "-address=:9100 --compat", "s3_bind", ("0.0.0.0", 9100)),
+        ("MINIO_API_CORS_ALLOW_ORIGIN", "*.b.org", "cors_origins", ("http://*.b.org", "https://*.b.org")),
         ("MINIO_BROWSER", "on", "admin_bind", ("127.0.0.1", 9001)),
         ("MINIO_SERVER_URL", "https://s3.example.org", "endpoint", "https://s3.example.org"),
         ("MINIO_BROWSER_REDIRECT_URL", "https://c.example.org", "admin_endpoint", "https://c.example.org"),
@@ -156,15 +160,71 @@ def test_every_other_name_is_mentioned_once_with_a_reason(config: Any) -> None:
     "environ",
     [
         {"MINIO_ROOT_USER": "admin"}, {"MINIO_ADDRESS": ":0"}, {"MINIO_BROWSER": "maybe"},
-        {"MINIO_KMS_AUTO_ENCRYPTION": "yes please"}, {"MINIO_DOMAIN": "a b"},
-        {"MINIO_PROMETHEUS_AUTH_TYPE": "none"}, {"MINIO_DEFAULT_BUCKETS": "abc:all"}, {"MINIO_OPTS": "--what"},
-        {"MINIO_API_CORS_ALLOW_ORIGIN": "https://*.*.org"}, {"MINIO_VOLUMES": "http://h{1...4}/data"},
+        {"MINIO_KMS_AUTO_ENCRYPTION": "yes please"}, {"MINIO_DEFAULT_BUCKETS": "abc:all"}, {"MINIO_OPTS": "--what"},
+        {"MINIO_VOLUMES": "http://h{1...4}/data"},
         {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": "short"},
     ],
 )  # fmt: skip
 def test_a_wrong_value_starts_nothing(problems: Any, environ: dict[str, str]) -> None:
     (problem,) = problems(environ=environ)
     assert "short" not in str(problem)
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "field", "found"),
+    [
+        ("MINIO_DOMAIN", "localhost:9000", "domains", ()),
+        ("MINIO_DOMAIN", "a b,s3.local", "domains", ("s3.local",)),
+        ("MINIO_REGION", '"eu-west-1"', "is_region_named", False),
+        ("MINIO_PROMETHEUS_AUTH_TYPE", '"public"', "s3_metrics_open", False),
+        ("MINIO_PROMETHEUS_AUTH_TYPE", "none", "s3_metrics_open", False),
+        ("MINIO_API_CORS_ALLOW_ORIGIN", "app.example,https://a.org", "cors_origins", ("https://a.org",)),
+        ("MINIO_API_CORS_ALLOW_ORIGIN", "app.example", "cors_origins", ("https://none.invalid",)),
+        ("MINIO_API_CORS_ALLOW_ORIGIN", "https://*.*.org", "cors_origins", ("https://none.invalid",)),
+    ],
+)
+def test_an_unusable_value_with_which_minio_starts_is_named_and_opens_nothing(
+    config: Any, name: str, value: str, field: str, found: object
+) -> None:
+    loaded = config(environ={name: value, "MYS3D_MINIO_COMPATIBLE": "true"})
+    assert getattr(loaded, field) == found
+    assert [warning for warning in loaded.warnings if warning.startswith(name)]
+
+
+@pytest.mark.parametrize(
+    ("written", "secret"),
+    [
+        *((same, same) for same in ("correct horse battery", "Geheimß2024ä", "longpassword #1", "äöüß", "x" * 200)),
+        ('"unbalanced-quote', '"unbalanced-quote'),
+        ('"back\\nslash"', "back\\nslash"),
+        ("'it's-quoted'", "it's-quoted"),
+    ],
+)
+def test_a_password_in_the_file_is_the_one_that_minio_reads(config: Any, written: str, secret: str) -> None:
+    text = f'export MINIO_ROOT_PASSWORD={written}\nMINIO_ROOT_USER=a b/c\nMINIO_ADDRESS=":9100" # S3\n'
+    found = config(environ={"MINIO_CONFIG_ENV_FILE": "/etc/minio"}, read_file=files(minio=text))
+    assert (found.access_key, found.secret_key, found.s3_bind.port) == ("a b/c", secret, 9100)
+    assert ["are part of this value" in warning for warning in found.warnings] == [True] * ("#" in written)
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("MYS3D_SECRET_KEY=longpassword #1", ["the # starts a comment"]),
+        ('MYS3D_SECRET_KEY="longpassword "', ["the white space around this value is not part of it"]),
+        ('MYS3D_SECRET_KEY="longpassword" # of root', []),
+    ],
+)
+def test_a_secret_is_never_shortened_silently(config: Any, line: str, said: list[str]) -> None:
+    found = config(dotenv=f"MYS3D_ACCESS_KEY=admin\n{line}\n")
+    assert found.secret_key == "longpassword" and "longpassword" not in str(found.warnings)
+    assert [warning.partition(": ")[2].partition(";")[0] for warning in found.warnings] == said
+
+
+@pytest.mark.parametrize("secret", ["first line\nsecond line", "latin-1: \udcfc"])
+def test_the_refusal_of_a_password_names_the_cause_and_not_its_length(problems: Any, secret: str) -> None:
+    (problem,) = problems(environ=KEYS | {"MINIO_ROOT_PASSWORD": secret})
+    assert problem.message.endswith("found a control character, a blank at one end, or bytes that are not UTF-8")
 
 
 def test_names_in_dotenv_are_for_clients_unless_the_file_is_named(config: Any) -> None:

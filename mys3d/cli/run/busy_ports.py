@@ -50,6 +50,13 @@ def is_busy(address: Address) -> bool:
     return False
 
 
+def free_port() -> int:
+    """A port that the system chooses. It is not reserved."""
+    with socket.socket() as probe:
+        probe.bind(("", 0))
+        return int(probe.getsockname()[1])
+
+
 def owner_of(port: int) -> str | None:
     """Return `process 4711 (nginx)` for the process that listens on `port`; None: unknown."""
     found = listeners_on(port)

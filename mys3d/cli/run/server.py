@@ -17,11 +17,12 @@ from mys3d.cli.configuration import config_of
 from mys3d.cli.nodes import IDENTITY_NAME
 from mys3d.cli.output import echo
 from mys3d.cli.profiles import refuse_profile
+from mys3d.cli.run.busy_ports import free_port, is_busy
 from mys3d.cli.run.start import accept_option, join_here, run_here, run_temporary, source_of
 from mys3d.cli.run.temporary import temporary_option
 from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.config import NodeConfig
-from mys3d.config.minio_server import OPTIONS, Option, Reading, read_options, volumes
+from mys3d.config.minio_server import ANY_PORT, OPTIONS, Option, Reading, in_gnu_style, read_options, volumes
 from mys3d.model.names import parse_bucket_name
 from mys3d.node.identity import belongings
 
@@ -42,7 +43,17 @@ def _minio_options(command: Command) -> Command:
     return command
 
 
-@click.command()
+class _MinioCommand(click.Command):
+    """Takes options in all the forms that MinIO takes."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(ctx, in_gnu_style(args))
+        except ValueError as error:
+            raise click.UsageError(str(error), ctx) from error
+
+
+@click.command(cls=_MinioCommand)
 @click.argument("paths", nargs=-1)
 @_minio_options
 @click.option(
@@ -77,7 +88,9 @@ def server(
         raise click.UsageError(str(error)) from error
     for remark in reading.remarks:
         echo(f"mys3d: {remark}", err=True)
-    config = config_of(flags)
+    # The pytest fixtures of every release start their store like this. They choose all its ports.
+    is_fixture = temporary and until_stdin_closes
+    config = config_of(flags) if is_fixture else _with_free_ports(flags)
     config = replace(
         config.like_minio() if config.minio_compatible is None else config,
         accepted_loss=accepted_loss,
@@ -93,6 +106,21 @@ def server(
         join_here(config, *source_of(None, None), until_stdin_closes=until_stdin_closes, words=words)
         return
     run_here(config, is_member=has_token, is_new=new_cluster, until_stdin_closes=until_stdin_closes, words=words)
+
+
+def _with_free_ports(flags: dict[str, Any]) -> NodeConfig:
+    """MinIO needs only the port of S3, so a new node avoids the two above it if they are taken. It remembers that."""
+    if flags.get("port", ("",))[0] == ANY_PORT:
+        flags = flags | {"port": free_port()}
+    config = config_of(flags)
+    if (config.data / IDENTITY_NAME).exists() or is_busy(config.s3_bind):
+        return config
+    moved = {}
+    for use, address in (("admin", config.admin_bind), ("peers", config.peers_bind)):
+        if f"{use}_port" not in config.remembered and is_busy(address):
+            moved[f"{use}_port"] = port = free_port()
+            echo(f"mys3d: port {address.port} is taken, so the {use} port is {port}", err=True)
+    return config_of(flags | moved) if moved else config
 
 
 def _folders(config: NodeConfig) -> list[str]:

@@ -8,6 +8,7 @@ import pytest
 
 from mys3d.cli.run import server
 from mys3d.config import NodeConfig
+from tests.free_ports import free_port_run
 
 
 @pytest.fixture
@@ -62,6 +63,7 @@ def test_certificates_are_found_where_minio_has_them(
         (["http://host{1...4}/data"], "mys3d join"),
         (["data", "--address", "9000"], "--address is HOST:PORT or :PORT"),
         (["data", "--config", "server.yaml"], "cluster.toml"),
+        (["data", "--quiet=very"], "--quiet is true or false"),
         (["data", "--what"], "No such option"),
     ],
 )
@@ -144,3 +146,48 @@ def test_minios_habits_are_the_default_and_can_be_switched_off(
         (True, True, ("*",)),
         (False, True, ()),
     ]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "--compat --quiet server --address :9100 data",
+        "--no-compat -S=certs -quiet server -address :9100 data",
+        "server data -address=:9100 --quiet=true --json=false",
+        "server --quiet --address :9100 --console-address :0 data",
+        "server --quiet --address :9100 --console-address= data",
+    ],
+)
+def test_options_have_the_places_and_forms_of_minio(mys3d: Any, started: list[NodeConfig], line: str) -> None:
+    assert mys3d(*line.split()).exit_code == 0
+    (config,) = started
+    assert (config.data.name, config.s3_bind.port, config.admin_bind.host) == ("data", 9100, "127.0.0.1")
+    assert (config.log_level, config.log_format) == ("warning", "text")
+
+
+def test_the_word_server_after_another_command_starts_nothing(mys3d: Any, started: list[NodeConfig]) -> None:
+    assert mys3d("--json", "usage", "server").exit_code == 2
+    assert not started
+
+
+def test_port_zero_is_a_free_port(mys3d: Any, started: list[NodeConfig]) -> None:
+    mys3d("server", "data", "--address", "127.0.0.1:0")
+    assert started[0].s3_bind.port > 0 and started[0].endpoint == f"http://{started[0].s3_bind}"
+
+
+@pytest.mark.parametrize(("use", "above"), [("admin", 1), ("peers", 2)])
+def test_only_a_new_node_avoids_a_taken_port_that_nobody_named(
+    mys3d: Any, started: list[NodeConfig], tmp_path: Path, monkeypatch: Any, use: str, above: int
+) -> None:
+    port = free_port_run(1)
+    words = "server", "data", "--address", f"127.0.0.1:{port}"
+    with socket.create_server(("127.0.0.1", port + above)):
+        assert f"port {port + above} is taken, so the {use} port is" in mys3d(*words).stderr
+        with monkeypatch.context() as patch:
+            patch.setenv(f"MYS3D_{use.upper()}_PORT", str(port + above))
+            mys3d(*words)
+        (tmp_path / "data").mkdir()
+        (tmp_path / "data" / "identity").touch()
+        mys3d(*words)
+    moved, named, old = (getattr(config, f"{use}_bind").port for config in started)
+    assert moved == started[0].remembered[f"{use}_port"] != named == old == port + above
