@@ -107,7 +107,7 @@ async def delete_page(ports: ObjectPorts, bucket: Bucket, page: Page) -> Result:
 
 
 async def delete_one(ports: ObjectPorts, bucket: Bucket, key: ObjectKey, wanted: Wanted) -> VersionRemoved:
-    """Raises Rejected (NO_SUCH_BUCKET, PRECONDITION_FAILED, LOCKED), Unavailable, OutcomeUnknown."""
+    """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_KEY, PRECONDITION_FAILED, LOCKED), Unavailable, OutcomeUnknown."""
     command = DeleteObject(bucket.id, key, wanted.version, wanted.precondition, wanted.bypasses)
     removed = (await ports.registry.propose(command)).detail
     assert isinstance(removed, VersionRemoved)

@@ -11,12 +11,13 @@ from collections.abc import Sequence
 from typing import Annotated, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
-from mys3d.model.names import Instant, LogIndex
+from mys3d.model.names import Instant
 from mys3d.objects.bulk_delete import delete_batch, delete_one, halves, split
 from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.call import TAGS_KEPT, Call, asks, bucket_for_write, is_decided_by_key, tags_kept, writing_to
@@ -25,6 +26,7 @@ from mys3d.operations.objects import object_key
 from mys3d.operations.storing import precondition_of
 from mys3d.policy.decide import Resource
 from mys3d.policy.work import Exhausted
+from mys3d.registry import members
 from mys3d.registry.commands import Precondition, Wanted
 from mys3d.registry.contents import Removal
 from mys3d.registry.outcomes import VersionRemoved
@@ -64,11 +66,24 @@ async def delete_object(call: Call, request: DeleteObject) -> Response:
     bucket = await bucket_for_write(call if version is None else call.acting(_OF_VERSIONS), request.bucket)
     await check_bypass(call, bucket, bypasses=request.bypasses)
     with writing_to(call, bucket):
-        removed = await delete_one(call.services.ports, bucket, key, Wanted(version, precondition, request.bypasses))
+        wanted = _with_existence(call, Wanted(version, precondition, request.bypasses))
+        removed = await delete_one(call.services.ports, bucket, key, wanted)
     return Response(204, _headers_of(removed))
 
 
 _OF_VERSIONS: Final = "s3:DeleteObjectVersion"
+
+
+def _with_existence(call: Call, wanted: Wanted) -> Wanted:
+    """Make If-Match fail if the key has no current object, so that only one of two clients deletes it.
+
+    The command says so, because older members would decide otherwise. Source: S3 User Guide, "Conditional deletes".
+    """
+    if not wanted.precondition.if_match or wanted.version is not None:
+        return wanted
+    if members.lowest_level(call.services.ports.registry.view()) < members.MISSING_DELETES:
+        return wanted
+    return replace(wanted, precondition=replace(wanted.precondition, if_exists=True))
 
 
 def _headers_of(removed: VersionRemoved) -> list[tuple[bytes, bytes]]:
@@ -141,14 +156,14 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     call.event.keys = keys
     for each in request.delete.objects:
         try:
-            removal = _removal(each, call.made_until, bypasses=request.bypasses)
+            removal = _removal(call, each, bypasses=request.bypasses)
             if named(removal) is not None and not may_remove_versions:
                 await by_version.check(Resource(bucket))
             if is_by_key:
                 tags = tags_kept(call, bucket, removal.key, removal.wanted.version) if asks_for_tags else ()
                 await (call if named(removal) is None else by_version).check(Resource(bucket, removal.key, tags=tags))
                 if removal.wanted.bypasses:
-                    await check_bypass(msgspec.structs.replace(call, key=removal.key), bucket, bypasses=True)
+                    await check_bypass(replace(call, key=removal.key), bucket, bypasses=True)
             wanted.append(removal)
         except Exhausted:
             keys.clear()  # the request is refused as a whole
@@ -171,7 +186,7 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     return Response(200, [XML_TYPE], body, key_refusals=tuple(message for _, message in refused))
 
 
-def _removal(request: ObjectIdentifier, made_until: LogIndex | None, *, bypasses: bool) -> Removal:
+def _removal(call: Call, request: ObjectIdentifier, *, bypasses: bool) -> Removal:
     """Raises S3Error for an invalid entry. An empty version id names none, as an absent one.
 
     An invalid version id matches no version: S3 refuses it as such in the request for one key alone.
@@ -185,14 +200,14 @@ def _removal(request: ObjectIdentifier, made_until: LogIndex | None, *, bypasses
         (etag or "").strip(),
         if_modified_at=_instant("LastModifiedTime", request.last_modified_time),
         if_size=None if request.size is None else min(request.size, 10**_SIZE_DIGITS_MAX),
-        if_made_until=made_until,
+        if_made_until=call.made_until,
     )
     key = object_key(request.key)
     try:
         version = version_ids.parse(request.version_id or None)
     except S3Error as error:
         raise S3Error("NoSuchVersion") from error
-    return Removal(key, Wanted(version, precondition, bypasses and version is not None))
+    return Removal(key, _with_existence(call, Wanted(version, precondition, bypasses and version is not None)))
 
 
 async def _remove_noted(

@@ -67,6 +67,7 @@ LOST_COPIES: Final = 4  # from this level on, no older version replaces the repl
 WRITE_PAUSES: Final = 4  # from this level on, replication pauses between writes to a key if its target needs that
 COUNTED_TIME: Final = 5  # from this level on, a jump of the clock or a long gap counts only once it is confirmed
 EARLY_EMPTYING: Final = 5  # from this level on, a node empties a directory without waiting for garbage collection
+MISSING_DELETES: Final = 5  # from this level on, a client's delete with If-Match fails if there is no object
 MAINTENANCE_WINDOWS: Final = 4  # from this level on, routine work can wait for a maintenance window
 WRONG_SHARDS: Final = 4  # from this level on, a node tells the fingerprints of its shards, and quarantines wrong ones
 

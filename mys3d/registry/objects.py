@@ -51,6 +51,7 @@ class Precondition(msgspec.Struct, frozen=True, array_like=True):
     if_size: int | None = None  # removals only; bytes
     if_made_until: LogIndex | None = None  # from level 4; a version that a later entry made does not meet it
     if_tags: tuple[tuple[str, str], ...] | None = None  # from level 4; writes only. Other tags: SOURCE_CHANGED
+    if_exists: bool = False  # from level 5; removals of the visible version only. There is none: NO_SUCH_KEY
 
 
 def made_until(reader: Reader, index: int) -> LogIndex | None:
@@ -316,7 +317,8 @@ _NEWER: Final = "If-Match"  # as clients name the condition that an object was n
 class DeleteObject(msgspec.Struct, frozen=True, array_like=True, tag="rm"):
     """Remove the visible version of a key, as its bucket's versioning says, or one version for good.
 
-    Removing what does not exist is not an error. Refused: NO_SUCH_BUCKET, PRECONDITION_FAILED, LOCKED.
+    Removing what does not exist is an error only with `if_exists`. Refused: NO_SUCH_BUCKET, NO_SUCH_KEY,
+    PRECONDITION_FAILED, LOCKED.
     """
 
     bucket: BucketId
@@ -432,8 +434,8 @@ def _remove(
 def _refusal_of_removal(tx: Transaction, bucket: BucketId, key: ObjectKey, wanted: Wanted) -> VersionRemoved | None:
     """What a condition says about a removal. None: go on.
 
-    S3 API, DeleteObject, If-Match: "if the object doesn't exist" the answer is a success as well; nothing is made
-    then, not even a marker. A marker is not an object and has no entity tag: only `*` matches it.
+    Without `if_exists`, a missing object is a success, and nothing is made then, not even a marker. A marker is not an
+    object and has no entity tag: only `*` matches it.
     """
     condition = wanted.precondition
     if condition == _ALWAYS:
@@ -441,6 +443,8 @@ def _refusal_of_removal(tx: Transaction, bucket: BucketId, key: ObjectKey, wante
     found = (
         versions.newest(tx, bucket, key) if wanted.version is None else versions.find(tx, bucket, key, wanted.version)
     )
+    if condition.if_exists and (found is None or found.is_marker):
+        return VersionRemoved(key, existed=False, reason=Reason.NO_SUCH_KEY, detail="If-Match on a missing key")
     if found is None:
         return VersionRemoved(key, existed=False, version=wanted.version)
     failed = _failed(found, condition)

@@ -102,12 +102,14 @@ def _put_if(connection: Connection, key: str, name: str, value: str, number: int
     return connection.ask("PUT", f"/{BUCKET}/{key}", headers=[(name, value)], body=body_of(key, number))
 
 
+def _delete_if(connection: Connection, key: str, told: tuple[str, ...], _: int) -> Answer:
+    return connection.ask("DELETE", f"/{BUCKET}/{key}", headers=[("If-Match", f'"{told[0]}"')])
+
+
 def _delete_or_replace(connection: Connection, key: str, told: tuple[str, ...], number: int) -> Answer:
-    """Two that delete could both get the answer that the object is gone."""
-    condition = [("If-Match", f'"{told[0]}"')]
     if number == 0:
-        return connection.ask("DELETE", f"/{BUCKET}/{key}", headers=condition)
-    return _put_if(connection, key, *condition[0], number)
+        return _delete_if(connection, key, told, number)
+    return _put_if(connection, key, "If-Match", f'"{told[0]}"', number)
 
 
 def _complete(connection: Connection, key: str, told: tuple[str, ...], number: int) -> Answer:
@@ -139,6 +141,7 @@ RACES = (
         lambda key: body_of(key, 9),
         lambda key, number: None if number == 0 else body_of(key, number),
     ),
+    Race("two conditional DELETEs", _put_first, _delete_if, lambda key: body_of(key, 9), lambda *_: None),
     Race("Complete of one upload", _upload, _complete, lambda _: None, body_of),
 )
 

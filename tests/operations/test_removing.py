@@ -10,6 +10,7 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.names import NULL_VERSION, ObjectKey
 from mys3d.operations.dispatch import dispatch
 from mys3d.operations.removing import named
+from mys3d.registry import members
 from mys3d.registry.commands import DeleteObjects, SetVersioning, Wanted
 from mys3d.registry.contents import Removal
 from tests.operations.conftest import Body, read_answer
@@ -37,6 +38,31 @@ async def test_a_removal_may_have_a_condition(bucket: Any) -> None:
     refused = await bucket("DELETE", "/photos/k", headers={"If-Match": '"other"'})
     assert (refused.status, refused.code, refused.xml["Condition"]) == (412, "PreconditionFailed", "If-Match")
     assert (await bucket("DELETE", "/photos/k", headers={"If-Match": etag})).status == 204
+
+
+@pytest.mark.parametrize("status", ["", "Enabled", "Suspended"])
+async def test_only_one_of_two_deletes_with_if_match_succeeds(bucket: Any, status: str) -> None:
+    if status:
+        document = f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"
+        await bucket("PUT", "/photos?versioning", document.encode())
+    etag = (await bucket("PUT", "/photos/k", b"x")).headers["etag"]
+    assert (await bucket("DELETE", "/photos/k", headers={"If-Match": etag})).status == 204
+    before = (await bucket("GET", "/photos?versions")).body
+    for key, condition in (("k", etag), ("k", "*"), ("never", "*")):
+        refused = await bucket("DELETE", f"/photos/{key}", headers={"If-Match": condition})
+        assert (refused.status, refused.code, refused.xml["Key"]) == (404, "NoSuchKey", key)
+        entries = f"<Delete><Object><Key>{key}</Key><ETag>{condition}</ETag></Object></Delete>"
+        found = (await bucket("POST", "/photos?delete", entries.encode())).xml
+        assert (found["Error"]["Code"], "Deleted" in found) == ("NoSuchKey", False)
+    assert (await bucket("GET", "/photos?versions")).body == before
+
+
+async def test_if_match_succeeds_for_a_missing_version_and_until_all_members_know_the_rule(
+    bucket: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert (await bucket("DELETE", "/photos/k?versionId=null", headers={"If-Match": "*"})).status == 204
+    monkeypatch.setattr(members, "lowest_level", lambda _: members.MISSING_DELETES - 1)
+    assert (await bucket("DELETE", "/photos/k", headers={"If-Match": "*"})).status == 204
 
 
 @pytest.mark.parametrize(
@@ -177,7 +203,7 @@ async def test_conditions_that_hold_let_single_keys_go(bucket: Any) -> None:
         "<Key>b</Key><Size>1</Size>",
         f"<Key>c</Key><LastModifiedTime>{told['last-modified']}</LastModifiedTime>",
         "<Key>d</Key><ETag>*</ETag><VersionId/>",
-        "<Key>never was</Key><ETag>x</ETag>",
+        "<Key>never was</Key><Size>1</Size>",
     ]
     body = "".join([f"<Object>{entry}</Object>" for entry in asked])
     found = await bucket("POST", "/photos?delete", f"<Delete>{body}</Delete>".encode())

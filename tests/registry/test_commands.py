@@ -62,7 +62,9 @@ def test_a_format_of_the_future_is_refused(make):
 
 def test_the_bytes_of_a_proposal_are_fixed(make):
     payload = commands.encode_proposal(proposal(make, make.delete(2, "k")))
-    assert payload.hex() == "9501c4106f6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f090196a2726d02a16bc096a0a0c0c0c0c0c2"
+    assert payload.hex() == "9501c4106f6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f090196a2726d02a16bc097a0a0c0c0c0c0c2c2"
+    released = "9501c4106f6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f090196a2726d02a16bc096a0a0c0c0c0c0c2"  # by 0.13
+    assert commands.decode_proposal(bytes.fromhex(released)).command == make.delete(2, "k")
 
 
 def test_a_proposal_from_before_versioning_is_read(make):

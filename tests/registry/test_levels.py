@@ -76,6 +76,10 @@ def test_the_window_and_disk_tiering_need_the_fourth_level():
     assert level_of(ChangeSettings(disk_tiering=DiskTiering.ON)) == 4
 
 
+def test_a_delete_that_needs_its_object_to_exist_needs_the_fifth_level():
+    assert level_of(DeleteObjects(2, ("k",), (Wanted(None, Precondition("*", if_exists=True)),))) == 5
+
+
 def test_a_new_field_counts_at_the_end_of_a_long_list():
     plain = (Wanted(None, Precondition()),) * 99
     assert level_of(DeleteObjects(2, ("k",) * 99, plain)) == 1

@@ -29,7 +29,7 @@ class Operation:
     value: str | None  # what it wrote, or what a get saw; None: nothing
     called: float
     returned: float = inf  # inf: it is not known whether it took effect
-    expected: str | None = None  # of a replace: the value that must be there
+    expected: str | None = None  # of a replace: the value that must be there. One without a value is a delete
     is_refused: bool = False  # a create or replace whose condition did not hold
 
     @property
@@ -70,7 +70,7 @@ def explain(operations: Iterable[Operation]) -> str | None:
 
 def _orphan(history: list[Operation]) -> str | None:
     """A value that was read but never written, or written twice (which this check cannot judge)."""
-    written = [operation.value for operation in history if operation.kind in ("put", "create", "replace")]
+    written = [operation.value for operation in history if operation.kind != "get" and operation.value is not None]
     assert len(written) == len(set(written)), "values are not unique"
     for operation in history:
         if operation.kind == "get" and operation.value is not None and operation.value not in set(written):
@@ -87,7 +87,8 @@ class _Search:
         self._known: list[Operation] = []
         self._unanswered: list[Operation] = []  # never seen by a read: any of a class will do
         for operation in history:
-            is_alike = operation.returned == inf and (operation.kind == "delete" or operation.value not in named)
+            is_unseen = operation.value is not None and operation.value not in named
+            is_alike = operation.returned == inf and (operation.kind == "delete" or is_unseen)
             (self._unanswered if is_alike else self._known).append(operation)
         self._classes = sorted({(operation.kind, operation.expected or "") for operation in self._unanswered})
         self._available = [0] * len(self._classes)
@@ -132,7 +133,7 @@ class _Search:
             first_seen[seen] = min(first_seen.get(seen, inf), operation.returned)
         for number, operation in enumerate(self._known):
             yield operation.called, False, number
-            is_write = not operation.is_read and operation.kind != "delete"
+            is_write = not operation.is_read and operation.value is not None
             returned = min(operation.returned, first_seen.get(operation.value, inf)) if is_write else operation.returned
             if returned < inf:
                 yield max(returned, operation.called), True, number
@@ -186,7 +187,10 @@ class _Search:
 def _needed(operation: Operation) -> str | None:
     """The value that must be there for the answer it got; None: no particular one."""
     if operation.kind == "replace" and not operation.is_refused:
-        return operation.expected
+        may_be_lost = (
+            operation.value is None and operation.returned == inf
+        )  # no read proves that such a delete happened
+        return None if may_be_lost else operation.expected
     return operation.value if operation.kind == "get" else None
 
 

@@ -55,7 +55,7 @@ PROFILES = {
     "hot-keys": Profile(
         "most requests go to two keys, while nodes stop hearing their leader",
         faults={"mute leader": 5.0, "mute and kill leader": 4.0, "shake": 8.0},
-        mix={**MIX, "put": 40, "get": 70, "delete": 5, "replace": 15, "list": 2},
+        mix={**MIX, "put": 40, "get": 70, "delete": 5, "replace": 15, "list": 2, "remove": 5},
         hot_share=0.7,
         is_loyal=True,
     ),

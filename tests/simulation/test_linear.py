@@ -87,6 +87,12 @@ def test_values_must_be_unique() -> None:
         explain([put("a", 0, 1), put("a", 2, 3)])
 
 
+def test_two_conditional_deletes_of_one_value_cannot_both_succeed() -> None:
+    history = [Operation("put", "a", 0, 1), Operation("replace", None, 2, 4, "a")]
+    assert explain([*history, Operation("replace", None, 3, 5, "a", is_refused=True)]) is None
+    assert explain([*history, Operation("replace", None, 3, 5, "a")]) is not None
+
+
 def random_history(dice: Random, count: int, kinds: list[str]) -> list[Operation]:
     """A true history of a register, with some answers lost and, now and then, one answer falsified."""
     state, found = None, []
@@ -97,6 +103,7 @@ def random_history(dice: Random, count: int, kinds: list[str]) -> list[Operation
         if kind == "get":
             found.append(get(state, called, returned))
             continue
+        kind, value = ("replace", None) if kind == "remove" else (kind, value)
         condition = {"create": state is None, "replace": state is not None}.get(kind, True)
         expected = state if kind == "replace" else None
         if kind == "replace" and expected is None:
@@ -145,7 +152,13 @@ def order_exists(left: list[Operation], state: str | None) -> bool:
 
 
 @pytest.mark.parametrize(
-    "kinds", [["put", "get"], ["put", "get", "delete"], ["put", "get", "delete", "create", "replace"]]
+    "kinds",
+    [
+        ["put", "get"],
+        ["put", "get", "delete"],
+        ["put", "get", "delete", "create", "replace"],
+        ["put", "get", "create", "remove"],
+    ],
 )
 def test_it_agrees_with_trying_every_order(kinds: list[str]) -> None:
     verdicts = []

@@ -108,8 +108,9 @@ class Client:
                 continue
             if kind in ("get", "head", "list"):
                 await self._read(kind, node, key)
-            elif kind == "delete":
-                await self._delete(node, self._key(KEYS[len(PLAIN_KEYS) :]))
+            elif kind in ("delete", "remove"):  # the second one has If-Match
+                key = self._key(KEYS[len(PLAIN_KEYS) :])
+                await self._delete(node, key, self._seen.get(key) if kind == "remove" else None)
             else:
                 await self._put(kind, node, key)
 
@@ -144,11 +145,12 @@ class Client:
             self._seen[key] = etag
             self._world.storm.acknowledged(node)
 
-    async def _delete(self, node: SimulatedNode, key: str) -> None:
-        asked = self._history.begin("delete", key, None, trio.current_time())
+    async def _delete(self, node: SimulatedNode, key: str, etag: str | None = None) -> None:
+        kind, expected = ("delete", None) if etag is None else ("replace", self._history.label_of(etag))
+        asked = self._history.begin(kind, key, None, trio.current_time(), expected)
 
         async def delete(services: Services) -> None:
-            await delete_object(call_of(services), DeleteObject(BUCKET, key))
+            await delete_object(call_of(services), DeleteObject(BUCKET, key, if_match=etag))
 
         await self._ask(node, asked, self._world.routed(node, "DELETE", key, delete))
 

@@ -78,6 +78,7 @@ async def delete_targets(
         reply = await visitor.s3("POST", bucket, query={"delete": ""}, body=body, made_until=until)
         errors = zip(reply.tree.get("Error", []), reply.key_refusals, strict=True)
         refused += [(each["Key"], S3Error(each["Code"], message or "")) for each, message in errors]
+    refused = [(key, error) for key, error in refused if error.code != "NoSuchKey"]  # someone else was faster
     return Result(len(targets) - len(refused), [(key, explain(error, language, "")[1]) for key, error in refused])
 
 

@@ -257,5 +257,6 @@ async def _copy(visit: Visit, old: Named, new: Named, headers: dict[str, str], *
         try:
             await visit.visitor.s3("DELETE", old.bucket, old.key, headers={"if-match": etag})
         except Refusal as refusal:
-            return visit.t("It was copied, but not deleted here. {reason}", reason=visit.explain(refusal)[1])
+            if refusal.code != "NoSuchKey":  # otherwise someone else has deleted it
+                return visit.t("It was copied, but not deleted here. {reason}", reason=visit.explain(refusal)[1])
     return ""
