@@ -33,6 +33,7 @@ _REFUSALS: Final = {
     "MetadataTooLarge": Message("imports.metadata-too-large", most=limits.metadata_bytes_max),
     "InvalidRedirectLocation": Message("imports.invalid-redirect"),
     "InvalidTag": Message("imports.invalid-tags"),
+    "BadRequest": Message("imports.invalid-tags"),  # too many
 }
 
 

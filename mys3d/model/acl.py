@@ -1,6 +1,6 @@
 """Access control lists: what was granted to whom.        Floor: model (pure). Called by: registry, policy, operations.
 
-Law: a list is the whole truth of what it stands for, in the order in which it is shown: groups first. None in its place
+Law: a list is the whole truth of what it stands for, and is stored with its groups first. None in its place
 says that nothing is granted beyond what the owner of the bucket may do anyway, and costs nothing.
 Source: S3 User Guide, "Access control list (ACL) overview", "Controlling ownership of objects", "Blocking public
 access".
@@ -70,6 +70,11 @@ def private_to(owner: UserId) -> Grants:
 def ordered(grants: Grants) -> Grants:
     """Groups first, and otherwise in the order given."""
     return tuple(sorted(grants, key=lambda grant: grant.grantee not in GROUPS))
+
+
+def shown(grants: Grants) -> Grants:
+    """Return a stored list in the order of Amazon's responses, where the owner of a canned ACL precedes the groups."""
+    return tuple(sorted(grants, key=lambda grant: grant.grantee in GROUPS))
 
 
 def is_public(grants: Grants) -> bool:

@@ -29,6 +29,7 @@ from mys3d.model.acl import (
     PublicAccessBlock,
     ordered,
     private_to,
+    shown,
 )
 from mys3d.model.body import AppendedBody
 from mys3d.model.buckets import Bucket
@@ -402,7 +403,7 @@ def _permission(request: GrantElement) -> Permission:
 
 
 def _document_of(reader: Reader, acl: Acl) -> bytes:
-    grants: list[xml.Node] = [grant_element(reader, grant) for grant in acl.grants]
+    grants: list[xml.Node] = [grant_element(reader, grant) for grant in shown(acl.grants)]
     tree: dict[str, xml.Node] = {
         "Owner": owner_element(reader, acl.owner),
         "AccessControlList": {"Grant": grants} if grants else None,

@@ -146,7 +146,7 @@ class _ControlCall(S3Exchange):
 
     def translate(self, error: Exception) -> S3Error:
         if isinstance(error, Rejected) and error.reason is Reason.TOO_MANY:
-            return S3Error("InvalidTag", f"A bucket has at most {limits.bucket_tags_max} tags.")
+            return S3Error("BadRequest", f"A bucket has at most {limits.bucket_tags_max} tags.")
         refusal = super().translate(error)
         return S3Error("NoSuchResource") if refusal.code == "NoSuchBucket" else refusal
 

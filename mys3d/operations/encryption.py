@@ -249,7 +249,7 @@ async def opened(
 
 
 def _by_customer(call: Call, request: WithKey, sealing: Sealing | None, is_upload: bool) -> Codec:
-    """The key that opens what a customer's key encrypted. Raises S3Error InvalidRequest."""
+    """The key that opens what a customer's key encrypted. Raises S3Error InvalidRequest, AccessDenied."""
     customer = customer_key_of(call, request)
     if sealing is None:
         if customer is not None:
@@ -260,9 +260,9 @@ def _by_customer(call: Call, request: WithKey, sealing: Sealing | None, is_uploa
     try:
         return _of_customer(sealing, data_keys.open_for_customer(sealing, customer.key), customer)
     except WrongCustomerKey as error:
-        raise S3Error(
-            "InvalidRequest", _NOT_ITS_OWN if is_upload else f"{_REQUESTS} the correct secret key."
-        ) from error
+        if is_upload:
+            raise S3Error("InvalidRequest", _NOT_ITS_OWN) from error
+        raise S3Error("AccessDenied", f"{_REQUESTS} the correct secret key.") from error
 
 
 class _SourceKeyed(Protocol):

@@ -15,6 +15,7 @@ import trio
 
 from mys3d.auth.sessions import is_valid
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Change, Happened, Noted
 from mys3d.model.events import Selection
@@ -30,6 +31,7 @@ from mys3d.s3.events import line_of, whats_of
 from mys3d.s3.message import Response
 from mys3d.s3.table import Query, Uri, operation
 
+_UNKNOWN_EVENT: Final = Message("s3_settings.events-unknown-to-listener")  # minio-js waits for MinIO's words
 _PING: Final = b'{"Records":null}\n'
 _PING_SECONDS: Final = 10  # what minio-go requests, and less than proxies wait
 _LINES_MAX: Final = 64  # in one piece: about a millisecond
@@ -66,7 +68,8 @@ async def listen_bucket_notification(call: Call, request: ListenBucketNotificati
 
 
 def _response(call: Call, request: ListenNotification, bucket: Bucket | None) -> Response:
-    selection = Selection(whats_of(request.events.split(","), is_minio=True), request.prefix, request.suffix)
+    whats = whats_of(request.events.split(","), is_minio=True, unknown=_UNKNOWN_EVENT)
+    selection = Selection(whats, request.prefix, request.suffix)
     if not call.services.listeners.has_room(call.caller.user):
         raise S3Error("SlowDown", "Too many clients listen for events at this node.")
     listener = Listener(call.caller.user, None if bucket is None else bucket.id, selection)

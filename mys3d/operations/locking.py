@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.errors import S3Error
+from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.cluster_time import is_gap
@@ -80,7 +80,12 @@ class PutObjectLockConfiguration(msgspec.Struct, frozen=True):
 async def put_object_lock_configuration(call: Call, request: PutObjectLockConfiguration) -> Response:
     rules = rules_of(request.configuration)
     bucket = await bucket_for_write(call, request.bucket)
-    await propose_for(call, bucket, LockBucket(bucket.id, rules))
+    try:
+        await propose_for(call, bucket, LockBucket(bucket.id, rules))
+    except Rejected as refusal:
+        if refusal.reason is not Reason.NOT_VERSIONED:
+            raise
+        raise S3Error("InvalidBucketState", Message("s3_settings.lock-without-versioning")) from refusal
     return Response(200)
 
 

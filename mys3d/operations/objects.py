@@ -63,7 +63,7 @@ class Stretch(msgspec.Struct, frozen=True):
 
 
 def stretch_of(reader: Reader, version: Version, wanted: str | None, part_number: int | None) -> Stretch:
-    """`wanted`: the Range header. Raises S3Error InvalidRange, InvalidPart, InvalidRequest, InvalidArgument."""
+    """`wanted`: the Range header. Raises S3Error InvalidRange, InvalidPartNumber, InvalidRequest, InvalidArgument."""
     if part_number is not None:
         return _stretch_of_part(reader, version, wanted, part_number)
     found = conditions.parse_range(wanted, version.length)
@@ -126,9 +126,7 @@ def _kind_of(version: Version) -> str:
 
 
 def _no_part(number: int, parts_count: int) -> S3Error:
-    """LIMIT: S3 answers 416 InvalidPartNumber; ceph/s3-tests and Ceph want this code. The fields are those of S3."""
-    fields = {"PartNumberRequested": str(number), "ActualPartCount": str(parts_count)}
-    return S3Error("InvalidPart", "The requested partnumber is not satisfiable", **fields)
+    return S3Error("InvalidPartNumber", PartNumberRequested=str(number), ActualPartCount=str(parts_count))
 
 
 def _range_of_part(start: int, stop: int, size: int) -> str:

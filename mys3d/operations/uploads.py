@@ -352,9 +352,9 @@ def _telling_of_sizes() -> Iterator[None]:
 
 
 def _check_list(parts: Sequence[CompletedPart]) -> None:
-    """Raises S3Error MalformedXML, InvalidArgument, InvalidPartOrder."""
+    """Raises S3Error InvalidRequest, InvalidArgument, InvalidPartOrder."""
     if not parts:
-        raise S3Error("MalformedXML", Message("s3.no-parts"))
+        raise S3Error("InvalidRequest", Message("s3.no-parts"))
     if any(part.part_number < 1 for part in parts):
         raise S3Error("InvalidArgument", "PartNumber must be >= 1", ArgumentName="PartNumber", ArgumentValue="0")
     if any(before.part_number >= after.part_number for before, after in pairwise(parts)):
@@ -378,6 +378,7 @@ def _check_as_begun(call: Call, request: CompleteMultipartUpload, upload: Upload
         other = next((name for name in part.checksums() if name != kept), None)
         if other is None:
             continue
+        checksums.check_form(part.checksums())
         if not upload.algorithm:
             raise _invalid_part(part)
         message = f"The {other.lower()} you specified for part {part.part_number} did not match what we received."
@@ -424,7 +425,7 @@ class _Decision:
 
 
 def _named(listed: Sequence[CompletedPart], stored: Mapping[int, Part], codec: Codec) -> list[Part]:
-    """The stored parts of a list, with plain checksums. Raises S3Error InvalidPart."""
+    """The stored parts of a list, with plain checksums. Raises S3Error InvalidPart, InvalidRequest."""
     parts = []
     for wanted in listed:
         part = stored.get(wanted.part_number)
@@ -434,6 +435,7 @@ def _named(listed: Sequence[CompletedPart], stored: Mapping[int, Part], codec: C
         kept = {checksum.algorithm: checksum for checksum in part.checksums}
         given = {} if codec is _WITHOUT_KEY else wanted.checksums()
         if not all(checksums.is_same(text, kept.get(name)) for name, text in given.items()):
+            checksums.check_form(given)
             raise _invalid_part(wanted)
         parts.append(part)
     return parts
@@ -494,5 +496,6 @@ def _check_object(request: CompleteMultipartUpload, upload: Upload, found: tuple
     for name, text in given.items():
         is_ignored = not upload.algorithm and name not in kept  # as in S3: no such checksum was asked for
         if not is_ignored and not checksums.is_same(text, kept.get(name)):
+            checksums.check_form(given)
             expected = kept_algorithm(upload).name.lower()
             raise S3Error("BadDigest", f"The {expected} you specified did not match the calculated checksum.")

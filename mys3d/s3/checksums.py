@@ -106,18 +106,21 @@ def kind_of(algorithm: Algorithm | None, requested: str | None) -> str:
 
 
 def decode(header: str, text: str) -> bytes:
-    """Return the value of a checksum header or trailer. Raises S3Error BadDigest.
-
-    S3 API, PutObject: a value of the wrong length for its algorithm is a BadDigest, since no data can match it.
-    """
+    """Return the value of a checksum header or trailer. Raises S3Error InvalidRequest if it is malformed."""
     algorithm = _BY_HEADER[header]
     try:
         value = decode_base64(text)
     except ValueError as error:
-        raise S3Error("BadDigest", f"Value for {header} header is invalid.") from error
+        raise S3Error("InvalidRequest", f"Value for {header} header is invalid.") from error
     if len(value) != algorithm.size:
-        raise S3Error("BadDigest", f"Value for {header} header is invalid.")
+        raise S3Error("InvalidRequest", f"Value for {header} header is invalid.")
     return value
+
+
+def check_form(given: Mapping[str, str]) -> None:
+    """Raise S3Error InvalidRequest for a malformed checksum among `given`, which has texts by algorithm."""
+    for name, text in given.items():
+        decode(ALGORITHMS[name].header, text.strip().partition("-")[0])
 
 
 def decode_md5(text: str) -> bytes:

@@ -76,6 +76,7 @@ CATALOGUE: Final[Mapping[str, Kind]] = {
         "One or more of the specified parts could not be found.  The part may not have been uploaded, or the "
         "specified entity tag may not match the part's entity tag.",
     ),
+    "InvalidPartNumber": Kind(416, "The requested partnumber is not satisfiable"),
     "InvalidPartOrder": Kind(
         400, "The list of parts was not in ascending order. Parts must be ordered by part number."
     ),

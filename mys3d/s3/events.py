@@ -49,19 +49,19 @@ _NEVER: Final = (
     "s3:ReducedRedundancyLostObject", "s3:Replication:", "s3:Scanner:",
 )  # fmt: skip
 _REMOVALS: Final = (What.DELETE, What.MARK, What.EXPIRE, What.EXPIRE_MARK)
+_UNKNOWN_EVENT: Final = messages.Message("s3_settings.events-unknown")
 _BY_RULES: Final = (What.EXPIRE, What.EXPIRE_MARK, What.MOVE)
 _UNKNOWN: Final = Requester("", "", "0.0.0.0", "", "", "")  # parsers require these fields, and some a valid address
 
 
-def whats_of(names: Iterable[str], *, is_minio: bool) -> tuple[What, ...]:
+def whats_of(names: Iterable[str], *, is_minio: bool, unknown: messages.Message = _UNKNOWN_EVENT) -> tuple[What, ...]:
     """The changes that these names stand for. Raises S3Error: InvalidArgument, NotImplemented (there are none)."""
     known = [*_AMAZON.items(), *(_MINIO.items() if is_minio else ())]
     found: list[What] = []
     for name in names:
         meant = [what for what, full in known if name in (full, f"s3:{full.split(':')[1]}:*")]
         if not meant and not name.startswith(_NEVER):
-            message = messages.Message("s3_settings.events-unknown")
-            raise S3Error("InvalidArgument", message, ArgumentName="Event", ArgumentValue=name)
+            raise S3Error("InvalidArgument", unknown, ArgumentName="Event", ArgumentValue=name)
         found += meant
     if not found:
         raise S3Error("NotImplemented", messages.Message("s3_settings.events-no-change"))

@@ -18,7 +18,7 @@ import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.messages import Message
-from mys3d.model.acl import GROUPS, Acl
+from mys3d.model.acl import GROUPS, Acl, shown
 from mys3d.model.body import PartsBody
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import DefaultEncryption, Method
@@ -128,7 +128,7 @@ def _grants(row: Row) -> str:
             "type": "CanonicalUser",
             "permission": each.permission.value,
         }
-        for each in acl.grants
+        for each in shown(acl.grants)
     ]
     return b64encode(json.dumps({"version": "2022-11-10", "status": "AVAILABLE", "grants": grants}).encode()).decode()
 

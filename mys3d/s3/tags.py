@@ -30,7 +30,8 @@ def in_header(found: TagSet) -> str:
 def from_header(text: str | None) -> TagSet:
     """Read x-amz-tagging, which is written like a query: `a=1&b=2`.
 
-    Raises S3Error: InvalidArgument for any other form, InvalidTag for a pair that is not a valid tag.
+    Raises S3Error: InvalidArgument for any other form, InvalidTag for a pair that is not a valid tag, BadRequest for
+    too many.
     """
     if not text:
         return ()
@@ -55,7 +56,7 @@ def _malformed(text: str) -> S3Error:
 
 
 def checked(pairs: Iterable[tuple[str, str]], tags_max: int) -> TagSet:
-    """Return the pairs as a set. Raises S3Error InvalidTag."""
+    """Return the pairs as a set. Raises S3Error InvalidTag, or BadRequest if they are too many."""
     found: dict[str, str] = {}
     for key, value in pairs:
         if key.lower().startswith(_RESERVED):
@@ -68,7 +69,7 @@ def checked(pairs: Iterable[tuple[str, str]], tags_max: int) -> TagSet:
             raise S3Error("InvalidTag", Message("s3.tag-twice"), TagKey=key)
         found[key] = value
     if len(found) > tags_max:
-        raise S3Error("InvalidTag", Message("s3.too-many-tags", most=tags_max))
+        raise S3Error("BadRequest", Message("s3.too-many-tags", most=tags_max))
     return tuple(sorted(found.items()))
 
 

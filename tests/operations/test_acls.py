@@ -58,7 +58,7 @@ async def test_what_nothing_was_granted_on_is_its_owners(photos: Any, url: str) 
 @pytest.mark.parametrize("url", ["/photos?acl", "/photos/k?acl"])
 async def test_a_canned_list_is_returned_and_removed(photos: Any, url: str) -> None:
     assert (await photos("PUT", url, headers={"x-amz-acl": "public-read"})).status == 200
-    assert grants_of(await photos("GET", url)) == [PUBLIC, OWN]
+    assert grants_of(await photos("GET", url)) == [OWN, PUBLIC]
     assert (await photos("PUT", url, headers={"x-amz-acl": "private"})).status == 200
     assert grants_of(await photos("GET", url)) == [OWN]
     found = queries.bucket(photos.services.ports.registry.view(), "photos")
@@ -70,7 +70,7 @@ async def test_a_document_replaces_a_list_as_a_whole(photos: Any, url: str) -> N
     document = policy(grant("CanonicalUser", f"<ID>{BOB}</ID>", "READ_ACP"), grant("Group", GROUP, "READ"))
     assert (await photos("PUT", url, document)).status == 200
     found = await photos("GET", url)
-    assert grants_of(found) == [PUBLIC, ("CanonicalUser", BOB, "READ_ACP")]
+    assert grants_of(found) == [("CanonicalUser", BOB, "READ_ACP"), PUBLIC]
     assert (await photos("PUT", url, policy())).status == 200
     assert grants_of(await photos("GET", url)) == []
 
@@ -79,7 +79,7 @@ async def test_a_document_replaces_a_list_as_a_whole(photos: Any, url: str) -> N
 async def test_headers_list_grantees(photos: Any, url: str) -> None:
     headers = {"x-amz-grant-full-control": f"id={BOB}", "x-amz-grant-read": f'uri="{ALL_USERS}", id="{ANN}"'}
     assert (await photos("PUT", url, headers=headers)).status == 200
-    listed = [PUBLIC, ("CanonicalUser", ANN, "READ"), ("CanonicalUser", BOB, "FULL_CONTROL")]
+    listed = [("CanonicalUser", ANN, "READ"), ("CanonicalUser", BOB, "FULL_CONTROL"), PUBLIC]
     assert grants_of(await photos("GET", url)) == listed
 
 
@@ -150,7 +150,7 @@ async def test_a_refused_grantee_is_named_as_the_client_wrote_it(
 
 async def test_a_bucket_is_made_with_grants(ann: Any) -> None:
     assert (await ann("PUT", "/photos", headers={"x-amz-acl": "public-read"})).status == 200
-    assert grants_of(await ann("GET", "/photos?acl")) == [PUBLIC, OWN]
+    assert grants_of(await ann("GET", "/photos?acl")) == [OWN, PUBLIC]
     assert (await ann("PUT", "/photos", headers={"x-amz-acl": "public-read"})).status == 200
     listed = {"x-amz-grant-write": f"id={BOB}", "x-amz-grant-read": f"id={BOB}"}
     assert (await ann("PUT", "/others", headers=listed)).status == 200
@@ -173,7 +173,7 @@ async def test_a_copy_never_has_the_list_of_its_source(photos: Any) -> None:
     await photos("PUT", "/photos/plain", headers=source)
     assert grants_of(await photos("GET", "/photos/plain?acl")) == [OWN]
     await photos("PUT", "/photos/public", headers={**source, "x-amz-acl": "public-read"})
-    assert grants_of(await photos("GET", "/photos/public?acl")) == [PUBLIC, OWN]
+    assert grants_of(await photos("GET", "/photos/public?acl")) == [OWN, PUBLIC]
 
 
 async def test_each_version_has_a_list_of_its_own(photos: Any) -> None:
@@ -183,7 +183,7 @@ async def test_each_version_has_a_list_of_its_own(photos: Any) -> None:
     await photos("PUT", "/photos/v", b"2")
     before = (await photos("HEAD", f"/photos/v?versionId={first}")).headers["last-modified"]
     assert (await photos("PUT", f"/photos/v?acl&versionId={first}", headers={"x-amz-acl": "public-read"})).status == 200
-    assert grants_of(await photos("GET", f"/photos/v?acl&versionId={first}")) == [PUBLIC, OWN]
+    assert grants_of(await photos("GET", f"/photos/v?acl&versionId={first}")) == [OWN, PUBLIC]
     assert grants_of(await photos("GET", "/photos/v?acl")) == [OWN]
     assert (await photos("HEAD", f"/photos/v?versionId={first}")).headers["last-modified"] == before
     missing = await photos(
@@ -238,7 +238,7 @@ async def test_the_lists_of_root_can_be_sent_back(bucket: Any) -> None:
     assert grants_of(told) == [("CanonicalUser", owner, "FULL_CONTROL")]
     more = grant("CanonicalUser", f"<ID>{owner}</ID>", "FULL_CONTROL"), grant("Group", GROUP, "READ")
     assert (await bucket("PUT", "/photos?acl", policy(*more, owner=owner))).status == 200
-    assert grants_of(await bucket("GET", "/photos?acl")) == [PUBLIC, ("CanonicalUser", owner, "FULL_CONTROL")]
+    assert grants_of(await bucket("GET", "/photos?acl")) == [("CanonicalUser", owner, "FULL_CONTROL"), PUBLIC]
     found = queries.bucket(bucket.services.ports.registry.view(), "photos")
     assert found.grants[1].grantee == AccessKey(bucket.access_key)
 

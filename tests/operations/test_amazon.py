@@ -158,7 +158,7 @@ async def test_a_copy_of_a_long_source_keeps_its_parts(bucket: Any, put_in_parts
 
 async def test_creating_a_bucket_again_replaces_its_acl_only_if_one_is_named(ann: Any, bob: Any) -> None:
     await ann("PUT", "/photos", headers={"x-amz-acl": "public-read"})
-    for acl, grants in (("public-read", [PUBLIC, OWN]), (None, [PUBLIC, OWN]), ("private", [OWN])):
+    for acl, grants in (("public-read", [OWN, PUBLIC]), (None, [OWN, PUBLIC]), ("private", [OWN])):
         assert (await ann("PUT", "/photos", headers={"x-amz-acl": acl} if acl else {})).status == 200
         assert grants_of(await ann("GET", "/photos?acl")) == grants
     assert (await bob("PUT", "/photos", headers={"x-amz-acl": "public-read"})).code == "BucketAlreadyExists"

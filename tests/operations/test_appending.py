@@ -230,7 +230,7 @@ async def test_ranges_parts_and_exports_have_the_right_bytes(bucket, put_in_part
     for number, part in enumerate(parts, 1):
         found = await bucket("GET", f"/photos/p?partNumber={number}")
         assert (found.body, found.headers["x-amz-mp-parts-count"]) == (part, str(len(parts)))
-    assert (await bucket("GET", f"/photos/p?partNumber={len(parts) + 1}")).code == "InvalidPart"
+    assert (await bucket("GET", f"/photos/p?partNumber={len(parts) + 1}")).code == "InvalidPartNumber"
     for marker, count in ((0, 1000), (1, 3), (4, 2), (len(parts), 5), (2, 0)):
         page = {"x-amz-part-number-marker": str(marker), "x-amz-max-parts": str(count)}
         listed = await bucket("GET", "/photos/p?attributes", headers={"x-amz-object-attributes": "ObjectParts", **page})

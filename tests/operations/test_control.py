@@ -96,7 +96,7 @@ async def test_bad_requests_are_refused_and_change_nothing(photos: Any) -> None:
     assert error_of(await ask(photos, "DELETE", f"{PHOTOS}?tagKeys=%FF")) == (400, "InvalidURI")
     assert error_of(await ask(photos, "DELETE", f"{PHOTOS}?tagKeys={'k' * 129}")) == (400, "InvalidTag")
     assert error_of(await tag(photos, **{"aws:own": "1"})) == (400, "InvalidTag")
-    assert error_of(await tag(photos, **{f"k{number}": "" for number in range(50)})) == (400, "InvalidTag")
+    assert error_of(await tag(photos, **{f"k{number}": "" for number in range(50)})) == (400, "BadRequest")
     assert error_of(await ask(photos, "GET", **{"x-amz-account-id": "111122223333"})) == (403, "AccessDenied")
     assert error_of(await ask(replace(photos, secret="wrong"), "GET")) == (403, "SignatureDoesNotMatch")
     assert await tags_of(photos) == {"a": "1"}

@@ -88,7 +88,7 @@ async def test_the_key_of_a_customer_is_needed_for_each_request(bucket: Any) -> 
     await bucket("PUT", "/photos/plain", b"data")
     for method in ("GET", "HEAD"):
         assert (await bucket(method, "/photos/k")).status == 400
-        assert (await bucket(method, "/photos/k", headers=customer("x"))).status == 400
+        assert (await bucket(method, "/photos/k", headers=customer("x"))).status == 403
         assert (await bucket(method, "/photos/plain", headers=customer("k"))).status == 400
         assert (await bucket(method, "/photos/plain", headers=AES)).status == 400
     attributes = {"x-amz-object-attributes": "ObjectSize"}

@@ -94,3 +94,11 @@ async def test_a_slow_reader_gets_a_stream_without_gaps_that_ends(bucket: Any, m
     for key in "abc":
         await bucket("PUT", f"/photos/{key}")
     assert await rest_of(stream) == ["Put a", "Put b"]
+
+
+async def test_an_unknown_event_is_refused_in_the_words_of_minio(bucket: Any) -> None:
+    refused = await bucket("GET", "/photos?events=nonsense")
+    assert (refused.code, refused.message) == (
+        "InvalidArgument",
+        "A specified event is not supported for notifications.",
+    )

@@ -235,3 +235,9 @@ async def test_no_form_of_a_date_evades_a_minimum_retention(vault: Any, bob: Any
     await allow(vault, {"Condition": {"NumericGreaterThan": {"s3:object-lock-remaining-retention-days": "10"}}})
     assert (await bob("PUT", "/vault/k?retention", retention_until(date))).status == 403
     assert (await bob("PUT", "/vault/k?retention", retention_until(date.replace("2015", "2016")))).status == 200
+
+
+async def test_the_refusal_of_object_lock_without_versioning_names_versioning(bucket: Any) -> None:
+    refused = await bucket("PUT", "/photos?object-lock", rules())
+    assert (refused.status, refused.code) == (409, "InvalidBucketState")
+    assert refused.message.startswith("Versioning must be 'Enabled'")

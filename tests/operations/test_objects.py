@@ -264,8 +264,8 @@ async def test_an_object_of_one_put_is_its_only_part(stored: Any) -> None:
 @pytest.mark.parametrize(
     ("url", "headers", "code"),
     [
-        ("/photos/k?partNumber=2", {}, "InvalidPart"),
-        ("/photos/p?partNumber=4", {}, "InvalidPart"),
+        ("/photos/k?partNumber=2", {}, "InvalidPartNumber"),
+        ("/photos/p?partNumber=4", {}, "InvalidPartNumber"),
         ("/photos/p?partNumber=0", {}, "InvalidArgument"),
         ("/photos/p?partNumber=10001", {}, "InvalidArgument"),
         ("/photos/p?partNumber=x", {}, "InvalidArgument"),

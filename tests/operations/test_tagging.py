@@ -80,7 +80,7 @@ async def test_a_bucket_may_be_created_with_its_tags(client: Any) -> None:
         (tagging(TWO + TWO), "InvalidTag"),
         (tagging(f"<Tag><Key>{'k' * 129}</Key><Value/></Tag>"), "InvalidTag"),
         (tagging(f"<Tag><Key>k</Key><Value>{'v' * 257}</Value></Tag>"), "InvalidTag"),
-        (many(51), "InvalidTag"),
+        (many(51), "BadRequest"),
     ],
 )
 @pytest.mark.parametrize("url", ["/photos?tagging", "/photos/k?tagging"])
@@ -91,7 +91,7 @@ async def test_an_invalid_set_of_tags_is_refused(stored: Any, url: str, document
 
 async def test_an_object_has_fewer_tags_than_a_bucket(stored: Any) -> None:
     document = many(limits.object_tags_max + 1)
-    assert (await stored("PUT", "/photos/k?tagging", document)).code == "InvalidTag"
+    assert (await stored("PUT", "/photos/k?tagging", document)).code == "BadRequest"
     assert (await stored("PUT", "/photos?tagging", document)).status == 204
 
 

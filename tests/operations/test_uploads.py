@@ -216,8 +216,8 @@ async def test_parts_that_are_not_listed_do_not_count(bucket: Any) -> None:
 @pytest.mark.parametrize(
     ("body", "code"),
     [
-        (listed(), "MalformedXML"),
-        (b"", "MalformedXML"),
+        (listed(), "InvalidRequest"),
+        (b"", "InvalidRequest"),
         (b"<Complete", "MalformedXML"),
         (listed((1, md5(ONE)), extra="<Size>5</Size>"), "MalformedXML"),
         (b"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber></Part></CompleteMultipartUpload>", "MalformedXML"),
@@ -229,6 +229,8 @@ async def test_parts_that_are_not_listed_do_not_count(bucket: Any) -> None:
         (listed((1, "x")), "InvalidPart"),
         (listed((1, md5(ONE)), extra="<ChecksumCRC64NVME>AAAAAAAAAAA=</ChecksumCRC64NVME>"), "InvalidPart"),
         (listed((1, md5(ONE)), extra="<ChecksumSHA1>AAAAAAAAAAAAAAAAAAAAAAAAAAA=</ChecksumSHA1>"), "InvalidPart"),
+        (listed((1, md5(ONE)), extra="<ChecksumCRC64NVME>bad</ChecksumCRC64NVME>"), "InvalidRequest"),
+        (listed((1, md5(ONE)), extra="<ChecksumSHA1>bad</ChecksumSHA1>"), "InvalidRequest"),
     ],
 )
 async def test_a_list_that_is_refused_leaves_the_upload_open(bucket: Any, body: bytes, code: str) -> None:
@@ -361,8 +363,9 @@ async def test_a_composite_checksum_of_other_parts_is_refused(bucket: Any) -> No
     value = hash_of("crc32", hash_of("crc32", ONE) + hash_of("crc32", TWO))
     text = base64.b64encode(value).decode()
     assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-crc32": f"{text}-3"})).code == "BadDigest"
-    assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-crc32": "bad"})).code == "BadDigest"
-    assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-sha1": f"{text}-2"})).code == "BadDigest"
+    assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-crc32": "bad"})).code == "InvalidRequest"
+    assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-sha1": f"{text}-2"})).code == "InvalidRequest"
+    assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-sha1": f"{'A' * 27}=-2"})).code == "BadDigest"
     two = {"x-amz-checksum-crc32": text, "x-amz-checksum-sha1": "AAAAAAAAAAAAAAAAAAAAAAAAAAA="}
     assert (await bucket("POST", upload, BOTH, two)).code == "InvalidRequest"
     assert (await bucket("POST", upload, BOTH, {"x-amz-checksum-crc32": text})).status == 200

@@ -61,7 +61,7 @@ def test_an_algorithm_may_be_requested_without_a_value() -> None:
 
 @pytest.mark.parametrize("value", ["", "=", "NhCmhg==x", "AAAA", "AAAAAAAA", "é"])
 def test_an_invalid_checksum_is_refused(value: str) -> None:
-    assert refusal({"x-amz-checksum-crc32": value}) == "BadDigest"
+    assert refusal({"x-amz-checksum-crc32": value}) == "InvalidRequest"
 
 
 def test_two_checksums_are_refused() -> None:

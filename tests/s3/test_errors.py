@@ -42,7 +42,7 @@ BY_STATUS = {
     """,
     411: "MissingContentLength",
     412: "PreconditionFailed",
-    416: "InvalidRange",
+    416: "InvalidPartNumber InvalidRange",
     500: "InternalError",
     501: "NotImplemented",
     503: "ServiceUnavailable SlowDown ReplicaEarly",

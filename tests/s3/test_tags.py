@@ -56,13 +56,18 @@ def test_a_header_that_is_not_a_set_is_refused(header: str, code: str) -> None:
         [("k;", "v")],
         [("k", "<v>")],
         [("k", "1"), ("k", "2")],
-        [(str(number), "v") for number in range(3)],
     ],
 )
 def test_an_invalid_tag_is_refused(pairs: list[tuple[str, str]]) -> None:
     with pytest.raises(S3Error) as refused:
         tags.checked(pairs, 2)
     assert refused.value.code == "InvalidTag"
+
+
+def test_too_many_tags_are_a_bad_request() -> None:
+    with pytest.raises(S3Error) as refused:
+        tags.checked([(str(number), "v") for number in range(3)], 2)
+    assert refused.value.code == "BadRequest"
 
 
 def test_the_largest_set_is_a_set() -> None:

@@ -23,6 +23,7 @@ log = structlog.get_logger("mys3d.console")
 _BY_CODE: Final = {
     "AccessControlListNotSupported": "pages.access-control-list-not-supported",
     "AccessDenied": "pages.access-denied",
+    "BadRequest": "pages.invalid",
     "BucketAlreadyExists": "pages.bucket-already-exists",
     "BucketAlreadyOwnedByYou": "pages.bucket-already-exists",
     "BucketNotEmpty": "pages.bucket-not-empty",

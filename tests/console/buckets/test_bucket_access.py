@@ -51,7 +51,7 @@ async def test_a_public_grant_asks_first_and_can_be_removed(root: Any, visitor: 
     assert (answer.is_question, "Anyone can upload or overwrite, delete objects" in answer.text) == (True, True)
     await save(root, visitor, "change-bucket-acl", ACL, **grant, confirmed="yes")
     assert "Publicly writable" in (await root.get(TAB)).text
-    await save(root, visitor, "change-bucket-acl", ACL, position="0")
+    await save(root, visitor, "change-bucket-acl", ACL, position="1")
     assert ALL_USERS not in await text_of(visitor, ACL)
     answer = await save(root, visitor, "change-bucket-acl", ACL, who="user", user="nobody", permission="READ")
     assert answer.field == "user"
