@@ -6,70 +6,33 @@ The daemon runs in private namespaces, and its containers have no network. A loo
 import json
 import os
 import shutil
-import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
 
 from mys3d.bench.network import run_tool
-from tests.campaigns.control_groups import ROOT as CGROUPS
-from tests.campaigns.sandbox import sandbox
 from tests.distribution.engines import Engine
-from tests.harness.disks import LoopDisk, NotHere
+from tests.harness.disks import LoopDisk
 from tests.harness.waiting import eventually
+from tests.image.daemon import Docker, docker_daemon
 from tests.image.test_image import IMAGE
 
 pytestmark = pytest.mark.campaign
 
-SOCKET = "unix:///run/test-docker.sock"
-SYSTEM_BYTES, DISK_BYTES = 6 << 30, 1 << 30
+DISK_BYTES = 1 << 30
 SERVER = ("server", "/mnt/disk{1...3}")
 
 
-def docker(*words: object) -> subprocess.CompletedProcess[str]:
-    command = ["docker", "--host", SOCKET, *map(str, words)]
-    return subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
-
-
-def must(*words: object) -> str:
-    done = docker(*words)
-    assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
-    return done.stdout + done.stderr
-
-
 @pytest.fixture(scope="module")
-def system(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The root of the system disk, on which the daemon runs with the image."""
-    if not (shutil.which("dockerd") and shutil.which("docker")):
-        pytest.skip("needs Docker: apt-get install docker.io")
-    place, group = tmp_path_factory.mktemp("docker"), f"mys3d-test-{os.getpid()}"
-    Engine("buildah").save(IMAGE, place / "image.tar")
-    with ExitStack() as stack:
-        try:
-            stack.enter_context(sandbox(place / "ram"))
-            root = LoopDisk(place / "system.img", place / "system", SYSTEM_BYTES).folder
-        except NotHere as reason:
-            pytest.skip(str(reason))
-        run_tool("mount", "--make-shared", str(root))  # as systemd does
-        run_tool("mount", "-t", "tmpfs", "none", "/run")
-        stack.callback(remove_cgroups, group)
-        words = ["dockerd", "--host", SOCKET, "--data-root", root / "var/lib/docker", "--cgroup-parent", f"/{group}"]
-        words += ["--exec-opt", "native.cgroupdriver=cgroupfs", "--bridge", "none", "--iptables=false"]
-        log = stack.enter_context((place / "dockerd.log").open("w"))
-        stack.callback(stack.enter_context(subprocess.Popen(words, stdout=log, stderr=log)).terminate)
-        eventually(lambda: docker("info").returncode == 0, 120, "Docker runs", explain=Path(log.name).read_text)
-        must("load", "--input", place / "image.tar")
+def docker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Docker]:
+    """A daemon that has the image."""
+    place = tmp_path_factory.mktemp("docker")
+    with docker_daemon(place, "--bridge=none", "--iptables=false") as daemon:
+        Engine("buildah").save(IMAGE, place / "image.tar")
+        daemon.must("load", "--input", place / "image.tar")
         (place / "image.tar").unlink()
-        yield root
-    (place / "system.img").unlink()
-
-
-def remove_cgroups(name: str) -> None:
-    for folder in (CGROUPS / name, *CGROUPS.glob(f"*/{name}")):
-        with suppress(FileNotFoundError):
-            folder.rmdir()
+        yield daemon
 
 
 def give_to_node(folder: Path) -> None:
@@ -79,9 +42,10 @@ def give_to_node(folder: Path) -> None:
 class Server:
     """A host with three disks below its /mnt, and one container."""
 
-    def __init__(self, mnt: Path, images: Path) -> None:
-        self.mnt = mnt
-        self.disks = [LoopDisk(images / f"{n}.img", mnt / f"disk{n}", DISK_BYTES) for n in (1, 2, 3)]
+    def __init__(self, docker: Docker, images: Path) -> None:
+        self.docker = docker
+        self.mnt = docker.root / "mnt"
+        self.disks = [LoopDisk(images / f"{n}.img", self.mnt / f"disk{n}", DISK_BYTES) for n in (1, 2, 3)]
 
     def each_disk(self) -> list[str]:
         return [f"--volume={disk.folder}:/mnt/{disk.folder.name}" for disk in self.disks]
@@ -89,41 +53,41 @@ class Server:
     def run(self, *options: str, command: tuple[str, ...] = SERVER) -> None:
         settings = ("MYS3D_GATEWAYS=0", "MYS3D_ERASURE_CODING=off", "MYS3D_SURVIVE=1", "MYS3D_ADVERTISE=127.0.0.1")
         fixed = ["--detach", "--name=s3", "--network=none", "--no-healthcheck", "--volume=state:/state"]
-        must("run", *fixed, *(f"--env={each}" for each in settings), *options, IMAGE, *command)
+        self.docker.must("run", *fixed, *(f"--env={each}" for each in settings), *options, IMAGE, *command)
 
     def say(self, *words: str) -> str:
-        return must("exec", "s3", "mys3d", *words)
+        return self.docker.must("exec", "s3", "mys3d", *words)
 
     def wait_for(self, exit_code: int, *kinds: str) -> list[dict]:
         """Wait until `status` ends so, with problems of exactly these kinds. Return the problems."""
         problems: list[dict] = []
 
         def is_so() -> bool:
-            done = docker("exec", "s3", "mys3d", "status", "--json")
+            done = self.docker.run("exec", "s3", "mys3d", "status", "--json")
             problems[:] = json.loads(done.stdout)["problems"] if done.returncode == exit_code else []
             return done.returncode == exit_code and {each["kind"] for each in problems} == set(kinds)
 
         def explain() -> str:
-            return docker("exec", "s3", "mys3d", "status").stdout + docker("logs", "--tail=15", "s3").stderr
+            status = self.docker.run("exec", "s3", "mys3d", "status").stdout
+            return status + self.docker.run("logs", "--tail=15", "s3").stderr
 
         eventually(is_so, 90, f"status has {kinds}", 1, explain=explain)
         return problems
 
     def start_without(self, disk: LoopDisk) -> None:
-        must("stop", "s3")
+        self.docker.must("stop", "s3")
         disk.unmount()
-        must("start", "s3")
+        self.docker.must("start", "s3")
 
     def sees_files(self, path: str) -> bool:
-        return bool(must("exec", "s3", "ls", "-A", path))
+        return bool(self.docker.must("exec", "s3", "ls", "-A", path))
 
 
 @pytest.fixture
-def server(system: Path, tmp_path: Path) -> Iterator[Server]:
-    made = Server(system / "mnt", tmp_path)
+def server(docker: Docker, tmp_path: Path) -> Iterator[Server]:
+    made = Server(docker, tmp_path)
     yield made
-    docker("rm", "--force", "--volumes", "s3")
-    docker("volume", "rm", "state")
+    docker.remove_containers()
     for disk in made.disks:
         if disk.is_mounted:
             disk.unmount()
@@ -131,7 +95,7 @@ def server(system: Path, tmp_path: Path) -> Iterator[Server]:
     shutil.rmtree(made.mnt)
 
 
-def test_a_late_or_new_disk_needs_a_restart_if_each_is_mounted_by_itself(server: Server) -> None:
+def test_a_late_or_new_disk_needs_a_restart_if_each_is_mounted_by_itself(docker: Docker, server: Server) -> None:
     disk = server.disks[2]
     server.run(*server.each_disk())
     server.wait_for(0)
@@ -141,31 +105,31 @@ def test_a_late_or_new_disk_needs_a_restart_if_each_is_mounted_by_itself(server:
     assert list(disk.folder.iterdir()) == []
     disk.mount()
     assert not server.sees_files("/mnt/disk3")
-    must("restart", "s3")
+    docker.must("restart", "s3")
     server.wait_for(0)
 
     disk.fail()
     server.wait_for(8, "disk-offline")
-    assert "restart the container" in docker("exec", "s3", "mys3d", "status").stdout
+    assert "restart the container" in docker.run("exec", "s3", "mys3d", "status").stdout
     disk.unmount()
     disk.renew()
     give_to_node(disk.folder)
-    refused = docker("exec", "s3", "mys3d", "disk", "replace", "/mnt/disk3", "--yes")
+    refused = docker.run("exec", "s3", "mys3d", "disk", "replace", "/mnt/disk3", "--yes")
     assert (bool(refused.returncode), "until it is restarted" in refused.stderr) == (True, True), refused.stderr
-    must("restart", "s3")
+    docker.must("restart", "s3")
     server.wait_for(8, "disk-offline")
     assert "bind mount" not in server.say("disk", "replace", "/mnt/disk3", "--yes")
     server.wait_for(0)
 
 
-def test_with_rslave_on_the_parent_no_restart_is_needed(server: Server) -> None:
+def test_with_rslave_on_the_parent_no_restart_is_needed(docker: Docker, server: Server) -> None:
     disk = server.disks[2]
     server.run(f"--volume={server.mnt}:/mnt:rslave")
     server.wait_for(0)
     server.start_without(disk)
     (problem,) = server.wait_for(8, "disk-offline")
     assert "container" not in f"{problem['text']} {problem['remedy']}"
-    assert docker("exec", "s3", "mys3d", "disk", "replace", "/mnt/disk3", "--yes").returncode == 7
+    assert docker.run("exec", "s3", "mys3d", "disk", "replace", "/mnt/disk3", "--yes").returncode == 7
     disk.mount()
     server.wait_for(0)
 
@@ -178,7 +142,7 @@ def test_with_rslave_on_the_parent_no_restart_is_needed(server: Server) -> None:
     server.wait_for(0)
 
 
-def test_a_replacement_without_its_disk_warns_until_the_disk_is_back(server: Server) -> None:
+def test_a_replacement_without_its_disk_warns_until_the_disk_is_back(docker: Docker, server: Server) -> None:
     disk = server.disks[2]
     server.run(*server.each_disk())
     server.wait_for(0)
@@ -187,17 +151,17 @@ def test_a_replacement_without_its_disk_warns_until_the_disk_is_back(server: Ser
     give_to_node(disk.folder)
     assert "its disk is probably not mounted" in server.say("disk", "replace", "/mnt/disk3", "--yes")
     server.wait_for(0, "disk-unmounted")
-    must("restart", "s3")
+    docker.must("restart", "s3")
     server.wait_for(0, "disk-unmounted")
     assert "its disk is probably not mounted" in server.say("doctor")
     disk.mount()
-    must("restart", "s3")
+    docker.must("restart", "s3")
     server.wait_for(8, "disk-offline")
     server.say("disk", "replace", "/mnt/disk3", "--yes")
     server.wait_for(0)
 
 
-def test_a_first_start_and_a_backup_without_their_disks_warn(server: Server) -> None:
+def test_a_first_start_and_a_backup_without_their_disks_warn(docker: Docker, server: Server) -> None:
     server.disks[2].unmount()
     options = [*server.each_disk(), f"--volume={server.mnt}/backups:/backups"]
     server.run(*options)
@@ -205,12 +169,12 @@ def test_a_first_start_and_a_backup_without_their_disks_warn(server: Server) -> 
     assert "bind mount of /mnt/disk3/blobs on the system disk" in problem["text"]
     give_to_node(server.mnt / "backups")
     assert "bind mount of /mnt/backups on the system disk" in server.say("backup", "schedule", "set", "/backups")
-    must("stop", "s3")
-    must("rm", "s3")
+    docker.must("stop", "s3")
+    docker.must("rm", "s3")
     server.run(*options, "--env=MYS3D_ACKNOWLEDGED=/mnt/disk3=disk-unmounted")
     server.wait_for(0)
-    must("stop", "s3")
-    must("rm", "s3")
+    docker.must("stop", "s3")
+    docker.must("rm", "s3")
     disk = server.disks[2]
     aside = disk.folder.rename(server.mnt / "aside")
     disk.folder.mkdir()
@@ -220,17 +184,19 @@ def test_a_first_start_and_a_backup_without_their_disks_warn(server: Server) -> 
     server.wait_for(0)
 
 
-def test_a_registry_that_is_rebuilt_without_its_disk_warns_until_the_disk_is_back(server: Server) -> None:
+def test_a_registry_that_is_rebuilt_without_its_disk_warns_until_the_disk_is_back(
+    docker: Docker, server: Server
+) -> None:
     disk = server.disks[2]
     server.run(*server.each_disk(), "--env=MYS3D_REGISTRY=/mnt/disk3/registry", command=("server", "/mnt/disk{1...2}"))
     server.wait_for(0)
     server.start_without(disk)
-    eventually(lambda: "is an empty bind mount" in docker("logs", "s3").stderr, 90, "the cause is logged", 1)
+    eventually(lambda: "is an empty bind mount" in docker.run("logs", "s3").stderr, 90, "the cause is logged", 1)
     give_to_node(disk.folder)
     (problem,) = server.wait_for(0, "disk-unmounted")
     assert problem["subject"].endswith(":/mnt/disk3/registry")
     server.say("bucket", "create", "meanwhile")
     disk.mount()
-    must("restart", "s3")
+    docker.must("restart", "s3")
     server.wait_for(0)
     assert "meanwhile" in server.say("bucket", "list")

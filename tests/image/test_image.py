@@ -26,6 +26,7 @@ from tests.distribution.servers import serving
 from tests.distribution.version import ROOT
 from tests.free_ports import free_port_run
 from tests.harness.waiting import eventually
+from tests.image.daemon import COMPOSE
 
 pytestmark = pytest.mark.campaign
 
@@ -293,6 +294,6 @@ def test_the_image_builds_from_a_git_url(tmp_path: Path) -> None:
 
 
 def test_docker_compose_accepts_our_file() -> None:
-    compose = conda("docker-compose=5.5.1") / "docker-compose"
+    compose = conda(COMPOSE) / "docker-compose"
     services = said(str(compose), "-f", str(ROOT / "docker" / "compose.yml"), "config", "--services")
     assert set(services.split()) == {"n1", "n2", "n3", "tokens"}
