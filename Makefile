@@ -103,7 +103,7 @@ dist-python: setup ## Build and check only the wheels and source packages of mys
 dist-chart: setup ## Package and check only the Helm chart
 	@$(BIN)/python -m tests.distribution.build chart
 	@$(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml='$(JUNIT)') -m campaign tests/distribution/test_chart.py
-dist-images: setup ## Build and check only the two images
+dist-images: setup ## Build and check only the images
 	@$(BIN)/python -m tests.distribution.build images
 	@$(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml='$(JUNIT)') -m campaign tests/distribution/test_images.py
 

@@ -57,4 +57,32 @@ ENV MYS3D_TEMPORARY=1
 HEALTHCHECK --interval=2s --timeout=5s --start-period=60s --retries=15 \
     CMD ["mys3d-ready"]
 
+# Debian has MinIO's client since trixie. It needs only a C library, for which that of bookworm is new enough.
+FROM python:3.14-slim-bookworm AS mc-package
+WORKDIR /package
+RUN grep -rl bookworm /etc/apt/sources.list* | xargs sed -i s/bookworm/trixie/g \
+    && apt-get update && apt-get download minio-client && rm -rf /var/lib/apt/lists/* \
+    && dpkg-deb --extract minio-client_*.deb . \
+    && dpkg-deb --show --showformat 'mc is the unchanged program of the Debian package ${Package} ${Version}.\n\
+Licence: GNU AGPL 3.0 or later, see the file copyright\n\
+Source: https://snapshot.debian.org/package/${source:Package}/${source:Version}/\n\
+Upstream: ${Homepage}\n\
+Libraries, whose sources and licences are in the same archive: ${Built-Using}\n' \
+        minio-client_*.deb > usr/share/doc/minio-client/SOURCE
+
+# With MinIO's client, in place of both of MinIO's images: docker build --target mc -f docker/Dockerfile -t mys3d:mc .
+FROM node AS mc
+COPY --from=mc-package /package/usr/bin/minio-client /usr/libexec/mc
+COPY --from=mc-package /package/usr/share/doc/minio-client /usr/share/doc/minio-client
+COPY docker/with-mc/mc docker/with-mc/docker-entrypoint.sh /usr/bin/
+RUN chmod 755 /usr/bin/mc /usr/bin/docker-entrypoint.sh \
+    && ln -sf /usr/bin/mc /usr/local/bin/mc \
+    && ln -s /usr/bin/mc /opt/bin/mc
+# mc takes an unknown alias for a directory, which it must not create among the node's files.
+WORKDIR /
+# An init container runs no node, and would never be healthy. MinIO's images have no health check either.
+HEALTHCHECK NONE
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD ["start"]
+
 FROM node

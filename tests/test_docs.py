@@ -59,7 +59,7 @@ def test_modules_that_pages_name_exist() -> None:
     rooms = "|".join(path.parent.name for path in (ROOT / "mys3d").glob("*/__init__.py"))
     named = re.compile(rf"(?<![\w/.-])(?:mys3d/)?((?:{rooms})/[a-z_0-9]+)(?![\w/-])")
     found = {name for page in PAGES if page.parent.name != "decisions" for name in named.findall(page.read_text())}
-    found -= {"minio/minio", "admin/team"}  # an image, and a namespace of Vault
+    found -= {"minio/minio", "minio/mc", "admin/team"}  # two images, and a namespace of Vault
     assert [name for name in sorted(found) if not [*(ROOT / "mys3d").glob(f"{name}*")]] == []
 
 

@@ -1,6 +1,6 @@
 """What a stranger gets: locks, images and setup, judged without an engine at hand.
 
-Not run here: `docker build` and `docker compose up` (this machine has no engine). The files are parsed, and the
+The campaigns in tests/image run `docker build` and `docker compose up`. Here the files are parsed, and the
 entry point is run with a stand-in for `mys3d`.
 """
 
@@ -102,7 +102,7 @@ def test_the_image_tells_its_health_its_ports_and_its_volume() -> None:
 
 
 def test_only_the_target_for_tests_forgets_its_data() -> None:
-    *_, tests, whole = stages()
+    _, _, tests, *_, whole = stages()
     assert tests[0][1] == "node AS test"
     assert ("ENV", "MYS3D_TEMPORARY=1") in tests
     assert whole == [("FROM", "node")]  # what is built when no target is named
@@ -226,10 +226,38 @@ def test_programs_of_minios_image_stand_for_ours(tmp_path: Path, program: str, w
     assert (done.returncode == 0) == bool(printed)
 
 
+@pytest.mark.parametrize(
+    ("words", "printed"),
+    [
+        ("", "mys3d-entrypoint"),
+        ("start --zone a", "mys3d-entrypoint start --zone a"),
+        ("server /data", "mys3d-entrypoint minio server /data"),
+        ("--certs-dir /certs --quiet server /data", "mys3d-entrypoint minio --certs-dir /certs --quiet server /data"),
+        ("minio server /data", "mys3d-entrypoint minio server /data"),
+        ("mys3d find photos", "mys3d-entrypoint mys3d find photos"),
+        ("/bin/sh -c true", "mys3d-entrypoint /bin/sh -c true"),
+        ("find store/photos", "mc find store/photos"),
+        ("mc ls store", "mc ls store"),
+        ("--json ls server", "mc --json ls server"),
+        ("-C server ls store", "mc -C server ls store"),
+        ("--config-dir", "mc --config-dir"),
+        ("--version", "mc --version"),
+    ],
+)
+def test_the_image_with_mc_takes_the_commands_of_both_of_minios_images(
+    tmp_path: Path, words: str, printed: str
+) -> None:
+    for name in ("mys3d-entrypoint", "mc"):
+        (tmp_path / name).write_text(f'#!/bin/sh\necho {name} "$@"\n')
+        (tmp_path / name).chmod(0o755)
+    command = ["/bin/sh", str(DOCKER / "with-mc/docker-entrypoint.sh"), *words.split()]
+    assert subprocess.check_output(command, env={"PATH": str(tmp_path)}, text=True) == f"{printed}\n"
+
+
 def test_the_image_and_setup_prefer_the_newest_supported_python() -> None:
     oldest, newest = pythons()
     assert project()["project"]["requires-python"] == f">={oldest}"
-    assert {stage[0][1].partition("-")[0] for stage in stages()[:2]} == {f"python:{newest}"}
+    assert {stage[0][1].partition("-")[0] for stage in stages() if ":" in stage[0][1]} == {f"python:{newest}"}
     assert f"PYTHONS := python{newest} " in (ROOT / "Makefile").read_text()
 
 

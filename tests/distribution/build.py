@@ -32,7 +32,8 @@ PYTHON_PACKAGES: Final = (WHEEL, SOURCE_PACKAGE, PLUGIN_WHEEL, PLUGIN_SOURCE_PAC
 PACKAGED_CHART: Final = f"mys3d-{__version__}.tgz"
 # Of this machine, as registries name it.
 ARCHITECTURE: Final = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
-TAGS: Final = {__version__: (), f"{__version__}-test": ("--target", "test")}  # and the options that build each
+# The tags of the images, and the options that build each.
+TAGS: Final = {__version__: ()} | {f"{__version__}-{target}": ("--target", target) for target in ("test", "mc")}
 
 
 def image_name() -> str:

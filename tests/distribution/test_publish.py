@@ -151,10 +151,10 @@ def test_the_images_reach_a_registry(tmp_path: Path, registry: dict[str, str]) -
         pytest.skip("needs buildah")
     for tag in build.TAGS:
         write_image(tmp_path / build.image_archive(tag, "amd64"), "amd64")
-    write_image(tmp_path / build.image_archive(__version__, "arm64"), "arm64")
-    assert publish("images", tmp_path, **registry).returncode != 0
-    assert not (tmp_path / "registry" / "docker").exists()
-    write_image(tmp_path / build.image_archive(f"{__version__}-test", "arm64"), "arm64")
+    for tag in build.TAGS:
+        assert publish("images", tmp_path, **registry).returncode != 0
+        assert not (tmp_path / "registry" / "docker").exists()
+        write_image(tmp_path / build.image_archive(tag, "arm64"), "arm64")
     assert publish("images", tmp_path, **registry | {"REGISTRY_PASSWORD": "wrong"}).returncode != 0
     done = publish("images", tmp_path, **registry)
     assert done.returncode == 0, done.stderr
