@@ -45,6 +45,7 @@ from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.model.authors import Author
 from mys3d.ports import Ports, WireListener
+from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 
 REQUEST: Final = "request"
@@ -69,7 +70,7 @@ class Services:
     scrub: Scrub
     keys: Keychain
     rows: WireListener  # frozen copies of the registry
-    region: str
+    own_region: str  # configured, or the default
     new_authority: Callable[[], Authority]
     join_token: Callable[[bytes], str]  # a secret -> the line that `mys3d join` takes
     advice: Callable[[], Iterable[str]]  # what an operator should look at; may wait for the disk
@@ -89,6 +90,10 @@ class Services:
     @property
     def vault(self) -> Vault:
         return self.keys.vault
+
+    @property
+    def region(self) -> str:
+        return self.ports.compatibility.within(queries.settings(self.ports.registry.view())).region or self.own_region
 
     async def answer(self, request: Request[_Response], caller: Author | None = None) -> _Response:
         """Run a call. `caller`: a visitor of the console or an access key, whose S3 permissions count too; None: the

@@ -104,7 +104,7 @@ def check_region(services: Services, claim: sigv4.Claim, bucket: str) -> None:
 
     SDKs sign for the region that a new bucket is to be in, and go on doing so when they ask for the list of all.
     """
-    if claim.region == services.region or services.accepts_any_region:
+    if claim.region == services.region or services.compatibility.accepts_any_region:
         return
     found = real_bucket(services.ports.registry.view(), bucket) if bucket else None
     if found is None:

@@ -18,6 +18,8 @@ from mys3d.config.maintenance_window import Window, parse_window
 from mys3d.messages import Message
 
 WINDOW: Final = "maintenance_window"
+_ORIGINS: Final = "minio_origins"
+_ORIGIN_LIST: Final = re.compile(rf"[!-~]{{0,{limits.cors_bytes_max}}}")
 _KEY_NAME: Final = re.compile(r"[A-Za-z0-9_.-]{0,128}")  # of the other settings that are texts
 
 
@@ -84,6 +86,20 @@ class RootAccess(enum.StrEnum):
     ON = "on"
 
 
+class MinioCompatible(enum.StrEnum):
+    """Whether nodes without their own setting treat regions, role ARNs and CORS as MinIO does."""
+
+    OFF = "off"
+    ON = "on"
+
+
+class MinioHabits(enum.StrEnum):
+    """Whether requests get MinIO's answer where Amazon's differs."""
+
+    OFF = "off"
+    ON = "on"
+
+
 class About(msgspec.Struct, frozen=True):
     """What a setting does, and its valid values. Stored rows are not checked against it, so bounds may become
     narrower."""
@@ -93,6 +109,7 @@ class About(msgspec.Struct, frozen=True):
     most: int = 0
     wrong: str = ""  # the message for a number out of bounds; the same in all releases
     is_for_tests: bool = False  # the console neither offers nor accepts it
+    is_inherited: bool = False  # the default for a setting of nodes, so it has no key or variable of its own
 
 
 class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
@@ -270,6 +287,29 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
             "a node still work. With `minio_access`, MINIO_API_ROOT_ACCESS sets it"
         ),
     ] = RootAccess.ON
+    minio_habits: Annotated[
+        MinioHabits,
+        About(
+            "`on`: MinIO's answers replace Amazon's where programs depend on them. For example, an unsigned `GET /` "
+            "gets 403, and a public bucket accepts unsigned multipart uploads. A cluster that `mys3d server` creates "
+            "starts with `on`"
+        ),
+    ] = MinioHabits.OFF
+    minio_compatible: Annotated[
+        MinioCompatible,
+        About(
+            "`on`: nodes without their own `s3.minio_compatible` treat regions, role ARNs and CORS as MinIO does",
+            is_inherited=True,
+        ),
+    ] = MinioCompatible.OFF
+    minio_region: Annotated[
+        str,
+        About("the `s3.region` that nodes inherit with `minio_compatible`. Empty: any region", is_inherited=True),
+    ] = ""
+    minio_origins: Annotated[
+        str,
+        About("the `s3.cors_origins` that nodes inherit with `minio_compatible`, with commas", is_inherited=True),
+    ] = "*"
 
     @property
     def has_minio_access(self) -> bool:
@@ -300,6 +340,8 @@ class ClusterSetting(msgspec.Struct, frozen=True):
             return " or ".join(self.kind)
         if self.name == WINDOW:
             return "HH:MM-HH:MM and a time zone, or nothing"
+        if self.name == _ORIGINS:
+            return "origins with commas and no blanks between them"
         if self.kind is str:
             return "up to 128 letters, digits and _ . -"
         unit = " milliseconds" if self.name.endswith("_ms") else ""
@@ -316,6 +358,8 @@ def _settings() -> dict[str, ClusterSetting]:
 
 
 CLUSTER_SETTINGS: Final[Mapping[str, ClusterSetting]] = _settings()
+# Those that `cluster.toml` and variables give to a new cluster.
+CONFIGURED_SETTINGS: Final = tuple(name for name, each in CLUSTER_SETTINGS.items() if not each.about.is_inherited)
 
 
 def fault_of(name: str, value: object) -> str:
@@ -323,7 +367,8 @@ def fault_of(name: str, value: object) -> str:
     about = CLUSTER_SETTINGS[name].about
     if name == WINDOW:
         return f"{name} is {CLUSTER_SETTINGS[name].expected}" if value and not parse_window(str(value)) else ""
-    if CLUSTER_SETTINGS[name].kind is str and not _KEY_NAME.fullmatch(str(value)):
+    pattern = _ORIGIN_LIST if name == _ORIGINS else _KEY_NAME
+    if CLUSTER_SETTINGS[name].kind is str and not pattern.fullmatch(str(value)):
         return f"{name} is {CLUSTER_SETTINGS[name].expected}"
     if not isinstance(value, int) or about.least <= value <= about.most:
         return ""

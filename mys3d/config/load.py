@@ -12,7 +12,7 @@ from typing import Any, Final, TypeVar
 from urllib.parse import urlsplit
 
 from mys3d import limits
-from mys3d.config.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CONFIGURED_SETTINGS
 from mys3d.config.minio import read_minio
 from mys3d.config.record import (
     Address,
@@ -383,7 +383,7 @@ def _record(found: _Found, sources: Sources, secret_files: tuple[Path, ...], has
         bucket=values.get("bucket"),
         log_level=values.get("log_level", "info"),
         log_format=values.get("log_format", "text"),
-        cluster={name: values[name] for name in CLUSTER_SETTINGS if name in values},
+        cluster={name: values[name] for name in CONFIGURED_SETTINGS if name in values},
         domains=values.get("domain", ()),
         websites=values.get("website_domain", ()),
         proxies=values.get("proxies", ()),

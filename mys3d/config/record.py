@@ -13,6 +13,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.config.cluster_settings import AutoEncryption
+from mys3d.config.minio_compatibility import Compatibility
 
 
 class Address(NamedTuple):
@@ -109,12 +110,13 @@ class NodeConfig:
     log_level: str  # debug, info, warning or error
     log_format: str = "text"  # "json": one object a line
     cluster: Mapping[str, Any] = field(default_factory=dict)  # settings of the whole cluster, for its first start
+    cluster_defaults: Mapping[str, Any] = field(default_factory=dict)  # the command's, for those that `cluster` lacks
     domains: tuple[str, ...] = ()  # the Host header may be BUCKET.DOMAIN for each
     websites: tuple[str, ...] = ()  # the Host header BUCKET.NAME, or NAME itself, means a website
     machine: str = ""  # which it may share with other nodes; empty: it has one of its own
     is_endpoint_named: bool = False  # False: `endpoint` is made from the address of this machine
     is_region_named: bool = False  # False: `region` is the default
-    minio_compatible: bool | None = None  # accept what MinIO accepts and Amazon refuses; None: the command decides
+    minio_compatible: bool | None = None  # accept what MinIO accepts and Amazon refuses; None: as the cluster says
     proxies: tuple[IPv4Network | IPv6Network, ...] = ()  # what they say about their clients is believed
     signature_v2: bool = True  # requests, links and forms that are signed in Version 2 are accepted
     admin_endpoint: str | None = None  # where browsers find the console; None: at the host name of their request
@@ -159,6 +161,11 @@ class NodeConfig:
     def like_minio(self) -> "NodeConfig":
         """The same with the defaults of MinIO, which lets pages of all origins call it."""
         return replace(self, minio_compatible=True, cors_origins=self.cors_origins or ("*",))
+
+    @property
+    def compatibility(self) -> Compatibility:
+        region = self.region if self.is_region_named else ""
+        return Compatibility(self.minio_compatible, region, tuple(sorted(self.cors_origins)))
 
     @property
     def notable(self) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.config import values
-from mys3d.config.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, CONFIGURED_SETTINGS
 
 
 class Setting(msgspec.Struct, frozen=True):
@@ -158,8 +158,14 @@ SETTINGS: Final = (
     Setting("apply", "s3.apply", values.read_path, "a path", "none"),
     # The region that clients sign their requests for. Only the first start of a cluster uses it.
     Setting("region", "s3.region", values.read_region, 'a region such as "us-east-1"', "us-east-1"),
-    # Treat regions, role ARNs and CORS as MinIO does. See docs/start/from-minio.md.
-    Setting("minio_compatible", "s3.minio_compatible", values.read_bool, _BOOLS, "false, but true with `mys3d server`"),
+    # Treat regions, role ARNs and CORS as MinIO does. See docs/reference/minio.md.
+    Setting(
+        "minio_compatible",
+        "s3.minio_compatible",
+        values.read_bool,
+        _BOOLS,
+        "true with `mys3d server`, and otherwise the cluster's `minio_compatible`",
+    ),
     # Domains for virtual-hosted-style requests to `BUCKET.DOMAIN`. You have to create the DNS records.
     Setting("domain", "s3.domain", values.read_domains, _DOMAINS, "none: path-style requests only"),
     # Domains for static websites: `BUCKET.DOMAIN` serves the website of that bucket. See docs/use/website.md.
@@ -269,6 +275,7 @@ SETTINGS: Final = (
     *(
         Setting(each.name, f"cluster.{each.name}", values.reader_of(each), each.expected, str(each.default) or "none")
         for each in CLUSTER_SETTINGS.values()
+        if each.name in CONFIGURED_SETTINGS
     ),
     # How many Raft log entries are kept for nodes that lag. A node that is further behind fetches a snapshot.
     Setting(

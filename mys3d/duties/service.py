@@ -127,6 +127,7 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         raft=raft,
         disk=_with_mount_points(usage, labels),
         disk_labels=labels,
+        compatibility=ports.compatibility,
         blobs_missing=missing.blobs_missing,
         reconciling=missing.reconciling,
         version=__version__,

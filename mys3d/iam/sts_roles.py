@@ -49,7 +49,7 @@ class AssumeRole(OfSession, frozen=True, kw_only=True):
 
 def _names_role(call: Call, request: AssumeRole) -> bool:
     """False: the caller asks for a session of itself."""
-    if not request.role_arn or not call.services.is_minio_compatible:
+    if not request.role_arn or not call.services.compatibility.is_on:
         return bool(request.role_arn)
     return not is_placeholder(call.services.ports.registry.view(), call.caller.user, request.role_arn)
 

@@ -79,6 +79,7 @@ class Kind(enum.StrEnum):
     MACHINE_RISK = "machine-risk"
     UPGRADE_INCOMPLETE = "upgrade-incomplete"
     NAME_SHARED = "name-shared"
+    MINIO_COMPATIBLE_DIFFERS = "minio-compatible-differs"
     REPLICATION_FAILS = "replication-fails"
     TARGETS_PAUSED = "targets-paused"
     EVENTS_FAIL = "events-fail"

@@ -167,7 +167,9 @@ def settings_of(config: NodeConfig) -> ChangeSettings:
 def first_settings(config: NodeConfig, local: LocalDisks) -> ChangeSettings:
     """The settings of a new cluster: by default, several disks protect each other by erasure coding, and SSDs
     beside hard disks get the metadata and the small blobs."""
-    configured, count = settings_of(config), disks_count(config, local)
+    inherited = config.compatibility.as_cluster_settings() if config.minio_compatible else {}
+    configured = ChangeSettings(**{**inherited, **config.cluster_defaults, **config.cluster})
+    count = disks_count(config, local)
     survive = (default_survive(count) or None) if configured.survive is None else configured.survive
     coding = configured.erasure_coding or (ErasureCoding.ON if survive and count > 1 else None)
     classes = {local.class_of(folder.path) for folder in config.blobs}

@@ -211,7 +211,7 @@ class Node:
         self.audit.follow(self.consensus)
         self.http = HttpClient()
         vault = Vault(identity.cluster_key)
-        bare = replace(bare, minio_kms_secret=config.minio_kms_secret)
+        bare = replace(bare, minio_kms_secret=config.minio_kms_secret, compatibility=config.compatibility)
         if config.kms is not None:
             bare = replace(bare, key_server=Transit(self.http, config.kms, SharedLogins(bare, vault, config.kms)))
         self.ports = ports = replace(

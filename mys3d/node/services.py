@@ -13,11 +13,11 @@ from mys3d.api.services import Services
 from mys3d.auth.issuers import Issuers
 from mys3d.auth.vault import Vault
 from mys3d.config import Address, NodeConfig
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.config.values import origin_of_url
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.cors import ConsolePlace
 from mys3d.ports import Clock, ObjectPorts
-from mys3d.s3 import cors
 from mys3d.web.fetching import fetch, fetch_from_kubernetes
 
 
@@ -31,12 +31,10 @@ class S3Settings(msgspec.Struct, frozen=True):
     signature_v2: bool
     guess_types: bool
     sandbox_pages: bool
-    cors_origins: tuple[str, ...]
+    compatibility: Compatibility
     admin_tls: bool
     admin_bind: Address
     admin_endpoint: str | None
-    is_region_named: bool = False
-    minio_compatible: bool | None = None
     encrypts_all: bool = False
 
 
@@ -66,9 +64,7 @@ def services_of(config: S3Settings, ports: ObjectPorts, budget: BufferBudget, va
         accepts_v2=config.signature_v2,
         guesses_types=config.guess_types,
         sandboxes_pages=config.sandbox_pages,
-        cors_rules=(cors.rule_for(config.cors_origins),) if config.cors_origins else (),
-        is_minio_compatible=bool(config.minio_compatible),
-        accepts_any_region=bool(config.minio_compatible) and not config.is_region_named,
+        own_compatibility=config.compatibility,
         encrypts_all=config.encrypts_all,
         console=ConsolePlace(
             "https" if config.admin_tls else "http", config.admin_bind.port, origin_of_url(config.admin_endpoint or "")

@@ -183,9 +183,9 @@ def ownership_of(text: str | None) -> Ownership:
 
 def _configuration(request: CreateBucketConfiguration, services: Services) -> BucketConfiguration:
     constraint = request.location_constraint
-    if services.is_minio_compatible:
+    if services.compatibility.is_on:
         constraint = location.without_minio_aliases(
-            constraint, services.region, accepts_any=services.accepts_any_region
+            constraint, services.region, accepts_any=services.compatibility.accepts_any_region
         )
     location.check_constraint(constraint, services.region)
     for value, known in (
@@ -331,7 +331,7 @@ async def list_buckets(call: Call, request: ListBuckets) -> Response:
             ArgumentName="max-buckets",
             ArgumentValue=str(limit),
         )
-    if request.bucket_region and call.services.accepts_any_region:
+    if request.bucket_region and call.services.compatibility.accepts_any_region:
         region = location.without_minio_aliases(request.bucket_region, call.services.region, accepts_any=True)
         request = msgspec.structs.replace(request, bucket_region=region or call.services.region)
     if request.bucket_region:

@@ -12,6 +12,7 @@ from typing import Final, Protocol, TypeVar
 
 import msgspec
 
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.disks.labels import DiskLabel
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
@@ -564,6 +565,7 @@ class Ports:
     # The warnings about its host that this node would have with these blob directories.
     predict_warnings: Callable[[Sequence[DirectoryUsage]], Awaitable[list[Problem]]] = _no_warnings
     watched: dict[str, tuple[int | str, ...]] = field(default_factory=dict)  # see duties/monitoring/registry_warnings
+    compatibility: Compatibility = field(default_factory=Compatibility)  # its own, without what it inherits
     audit: Audit = field(default_factory=NoAudit)
     http: Http = field(default_factory=NoHttp)
     publisher: Callable[[], Publisher] = _no_publisher  # makes one for a message broker

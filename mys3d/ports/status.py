@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.disks.labels import DiskLabel
 from mys3d.model.body import Unfound
 from mys3d.model.directories import DirectoryUsage, DiskCopies
@@ -121,3 +122,4 @@ class NodeStatus:
     coded_unfound_count: int = 0  # of `unfound`: they are erasure-coded, and not among `blobs_missing`
     clock_offset_ms: int = 0  # as `Reading.offset_ms`
     disk_labels: dict[str, DiskLabel] = field(default_factory=dict)  # by the path of a directory, when it last worked
+    compatibility: Compatibility | None = None  # as `Ports.compatibility`; None: of an older version

@@ -15,6 +15,8 @@ from mys3d.config.cluster_settings import (
     DropLeadingSlash,
     ErasureCoding,
     MinioAccess,
+    MinioCompatible,
+    MinioHabits,
     RootAccess,
     SingleMachineWrites,
     WriteQuorum,
@@ -275,6 +277,10 @@ class ChangeSettings(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     drop_leading_slash: DropLeadingSlash | None = None
     minio_access: MinioAccess | None = None
     root_access: RootAccess | None = None
+    minio_habits: MinioHabits | None = None
+    minio_compatible: MinioCompatible | None = None
+    minio_region: str | None = None
+    minio_origins: str | None = None
 
     def fault(self) -> str:
         return next(filter(None, (fault_of(name, value) for name, value in _given(self).items())), "")

@@ -19,7 +19,7 @@ def test_a_function_names_only_what_there_is_and_takes_the_record_of_its_call(na
     record = CALLS[name].record
     function = HANDLERS[record]
     names = parameters_of(function)
-    assert set(names) <= {REQUEST, CALLER, "vault", *(field.name for field in fields(Services))}
+    assert set(names) <= {REQUEST, CALLER, "vault", "region", *(field.name for field in fields(Services))}
     hints = get_type_hints(function)
     assert issubclass(record, get_origin(hints.get(REQUEST)) or hints.get(REQUEST, record))
     assert "return" in hints

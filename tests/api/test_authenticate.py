@@ -9,6 +9,7 @@ import pytest
 import trio
 import trio.testing
 
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.model.names import AccessKey, NodeId
 from mys3d.registry.commands import PutCredential
 from mys3d.s3 import sigv4
@@ -88,7 +89,7 @@ async def test_a_signature_for_a_wrong_region_gets_the_right_one_in_a_header(buc
 
 
 async def test_a_bucket_without_a_constraint_may_be_meant_by_the_default_region(bucket: Any) -> None:
-    services = replace(bucket.services, region="home")
+    services = replace(bucket.services, own_region="home")
     for region, status in (("home", 200), ("us-east-1", 200), ("eu-west-3", 400)):
         found = await replace(bucket, services=services, region=region)("GET", "/photos")
         assert found.status == status
@@ -192,7 +193,7 @@ async def test_a_key_made_through_another_node_a_moment_ago_is_known(client: Any
 
 @pytest.mark.parametrize("region", ["eu-west-1", "auto", ""])
 async def test_a_node_in_the_place_of_a_minio_without_a_region_accepts_any(bucket: Any, region: str) -> None:
-    node = replace(bucket, services=replace(bucket.services, accepts_any_region=True), region=region)
+    node = replace(bucket, services=replace(bucket.services, own_compatibility=Compatibility(True)), region=region)
     assert (await node("PUT", "/photos/k", b"x")).status == 200
     assert (await node("GET", "/")).status == 200
     assert (await replace(node, secret="another secret")("GET", "/photos/k")).code == "SignatureDoesNotMatch"

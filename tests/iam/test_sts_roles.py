@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.minio.account import DENIAL
 from mys3d.model.access import DISABLED
 from mys3d.policy.ready_made import text_of
@@ -95,7 +96,8 @@ async def test_a_session_of_a_role_ends_when_its_user_is_disabled(iam, carol, ma
 
 def like_minio(caller: Caller) -> Caller:
     return replace(
-        caller, store=replace(caller.store, services=replace(caller.store.services, is_minio_compatible=True))
+        caller,
+        store=replace(caller.store, services=replace(caller.store.services, own_compatibility=Compatibility(True))),
     )
 
 

@@ -16,7 +16,7 @@ import click
 
 from mys3d.cli.configuration import node_options
 from mys3d.config import settings
-from mys3d.config.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, CONFIGURED_SETTINGS
 from mys3d.config.remembered import REMEMBERED
 from mys3d.config.settings import OTHER_VARIABLES, SETTINGS, TABLES, Setting
 from tests.manual.markdown import ROOT, WIDTH, code, comment_above, meaning, page, paragraph, prose, table
@@ -56,7 +56,8 @@ mys3d settings write_quorum=all     # change one
 
 The `[cluster]` table of `cluster.toml` and the variables set them at the first start of a cluster only. A node that is
 later configured differently logs this and uses the value of the cluster. There are two exceptions: every start applies
-a configured `default_kms_key`, and `auto_encryption = "on"`."""
+a configured `default_kms_key`, and `auto_encryption = "on"`. Three more settings have no key or variable:
+[those that nodes inherit](minio.md#what-nodes-inherit)."""
 
 # The heading and the introduction of each table of cluster.toml.
 _TABLES: Final = {
@@ -129,7 +130,7 @@ def _table(name: str) -> str:
 
 
 def _row(setting: Setting) -> list[str]:
-    key = setting.name if setting.name in CLUSTER_SETTINGS else setting.path
+    key = setting.name if setting.name in CONFIGURED_SETTINGS else setting.path
     names = [key, setting.variable, setting.ancestor, setting.flag if setting.flag in _FLAGS else ""]
     default = prose(setting.default) if " " in setting.default or setting.default == "none" else code(setting.default)
     words = " ".join([meaning(setting.path, _meaning(setting)), *_remarks(setting)])
@@ -144,7 +145,7 @@ def _remarks(setting: Setting) -> Iterator[str]:
 
 
 def _meaning(setting: Setting) -> str:
-    if setting.name in CLUSTER_SETTINGS:
+    if setting.name in CONFIGURED_SETTINGS:
         words = CLUSTER_SETTINGS[setting.name].about.meaning
         return f"{words[:1].upper()}{words[1:]}."
     return _comments()[setting.name]

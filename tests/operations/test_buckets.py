@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.errors import Rejected
 from mys3d.model.names import AccessKey, UserId
 from mys3d.operations.buckets import CreateBucket, create_bucket
@@ -64,7 +65,7 @@ async def test_the_whole_configuration_is_stored_and_returned(client: Any) -> No
 
 def in_region(client: Any, region: str) -> Any:
     """The same store as if it had been set up in another region."""
-    return replace(client, region=region, services=replace(client.services, region=region))
+    return replace(client, region=region, services=replace(client.services, own_region=region))
 
 
 @pytest.mark.parametrize("region", ["us-east-1", "home", "eu-west-3"])
@@ -424,7 +425,12 @@ async def test_a_version_of_another_bucket_is_unknown_here(enabled: Any) -> None
 async def test_a_bucket_with_a_location_of_minio_is_served_by_nodes_that_were_started_otherwise(
     client: Any, constraint: str, accepts_any: bool, region: str
 ) -> None:
-    node = replace(client, services=replace(client.services, is_minio_compatible=True, accepts_any_region=accepts_any))
+    node = replace(
+        client,
+        services=replace(
+            client.services, own_compatibility=Compatibility(True, "" if accepts_any else client.services.region)
+        ),
+    )
     body = (
         f"<CreateBucketConfiguration><LocationConstraint>{constraint}</LocationConstraint></CreateBucketConfiguration>"
     )

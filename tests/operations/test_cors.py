@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from mys3d.config.minio_compatibility import Compatibility
 from mys3d.errors import Unavailable
 from mys3d.registry import keys
-from mys3d.s3 import cors
 from mys3d.s3.message import Request
 from tests.operations.conftest import Answer
 
@@ -200,7 +200,7 @@ async def test_a_page_gets_no_cors_headers_without_a_bucket_with_rules(shared: A
 
 async def test_origins_of_the_configuration_count_where_a_bucket_has_no_rules(shared: Any) -> None:
     await shared("PUT", "/plain")
-    node = replace(shared, services=replace(shared.services, cors_rules=(cors.rule_for(("*",)),)))
+    node = replace(shared, services=replace(shared.services, own_compatibility=Compatibility(origins=("*",))))
     found = await ask(node, "/plain/k", **wanted("PUT", access_control_request_headers="x-amz-date"))
     assert (found.status, found.headers["access-control-allow-origin"]) == (200, "*")
     assert (await node("GET", "/plain", headers={"Origin": PAGE})).headers["access-control-allow-origin"] == "*"
@@ -232,7 +232,7 @@ async def test_a_damaged_row_of_rules_ends_the_trust_in_the_node(shared: Any) ->
 
 @pytest.mark.parametrize("url", ["/", "/missing/k"])
 async def test_origins_of_the_configuration_count_without_a_bucket(shared: Any, url: str) -> None:
-    node = replace(shared, services=replace(shared.services, cors_rules=(cors.rule_for((PAGE,)),)))
+    node = replace(shared, services=replace(shared.services, own_compatibility=Compatibility(origins=(PAGE,))))
     assert (await ask(node, url, **wanted("POST"))).headers["access-control-allow-origin"] == PAGE
     assert (await node("GET", url, headers={"Origin": PAGE})).headers["access-control-allow-origin"] == PAGE
     assert (await ask(node, url, **wanted("POST") | {"origin": "https://other.example"})).status == 403

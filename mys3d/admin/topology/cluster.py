@@ -91,5 +91,5 @@ async def rotate_keys(ports: Ports, keys: Keychain, new_authority: Callable[[], 
 
 
 @handles(calls.ShowEndpoint)
-async def show_endpoint(endpoint: calls.Endpoint) -> calls.Endpoint:
-    return endpoint
+async def show_endpoint(endpoint: calls.Endpoint, region: str) -> calls.Endpoint:
+    return msgspec.structs.replace(endpoint, region=region)

@@ -22,6 +22,7 @@ from mys3d.cli.run.start import accept_option, join_here, run_here, run_temporar
 from mys3d.cli.run.temporary import temporary_option
 from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.config import NodeConfig
+from mys3d.config.cluster_settings import MinioHabits
 from mys3d.config.minio_server import ANY_PORT, OPTIONS, Option, Reading, in_gnu_style, read_options, volumes
 from mys3d.model.names import parse_bucket_name
 from mys3d.node.identity import belongings
@@ -88,7 +89,8 @@ def server(
         raise click.UsageError(str(error)) from error
     for remark in reading.remarks:
         echo(f"mys3d: {remark}", err=True)
-    # The pytest fixtures of every release start their store like this. They choose all its ports.
+    # The pytest fixtures of every release start their store like this. They choose its ports, and expect
+    # Amazon's answers.
     is_fixture = temporary and until_stdin_closes
     config = config_of(flags) if is_fixture else _with_free_ports(flags)
     config = replace(
@@ -96,6 +98,8 @@ def server(
         accepted_loss=accepted_loss,
         buckets=(*config.buckets, *((name, "none") for name in _folders(config))),
     )
+    if config.minio_compatible and not is_fixture:
+        config = replace(config, cluster_defaults={**config.cluster_defaults, "minio_habits": MinioHabits.ON})
     words = [f"API: {config.endpoint}  {_READY}"]
     if temporary:
         run_temporary(config, until_stdin_closes=until_stdin_closes, words=words)

@@ -19,7 +19,7 @@ from mys3d.cli.service.finding import Started
 from mys3d.cli.service.host import Account, Host
 from mys3d.cli.service.unit import COPIES
 from mys3d.config import ConfigurationInvalid, NodeConfig, Sources, has_open_admin, load_config, read_remembered
-from mys3d.config.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CONFIGURED_SETTINGS
 from mys3d.config.portable import BY_NAME, Value, portable_settings, toml_of
 from mys3d.config.remembered import REMEMBERED
 from mys3d.config.saved_text import decode
@@ -138,7 +138,7 @@ def _lasting(config: NodeConfig) -> dict[str, Value]:
 
 def _without_spent(values: Mapping[str, Value]) -> dict[str, Value]:
     """Most settings of the whole cluster were used up by its first start."""
-    spent = {*_OF_THE_UNIT, *CLUSTER_SETTINGS} - {"default_kms_key", "auto_encryption"}
+    spent = {*_OF_THE_UNIT, *CONFIGURED_SETTINGS} - {"default_kms_key", "auto_encryption"}
     return {name: value for name, value in values.items() if name not in spent}
 
 

@@ -15,6 +15,7 @@ from mys3d import limits
 from mys3d.admin.calls import Settings, typed_settings
 from mys3d.config.cluster_settings import (
     CLUSTER_SETTINGS,
+    CONFIGURED_SETTINGS,
     WINDOW,
     AuditReads,
     AutoEncryption,
@@ -37,7 +38,7 @@ _NOT_OFFERED: Final = ("survive", "erasure_coding", "disk_tiering", "minio_acces
 OFFERED: Final = {
     name: setting
     for name, setting in CLUSTER_SETTINGS.items()
-    if not setting.about.is_for_tests and name not in _NOT_OFFERED
+    if name in CONFIGURED_SETTINGS and not setting.about.is_for_tests and name not in _NOT_OFFERED
 }
 _LEAST: Final = {"gc_period_ms": limits.console_gc_period_ms_min, "dead_after_ms": limits.console_dead_after_ms_min}
 _RATE: Final = "repair_bytes_per_second"

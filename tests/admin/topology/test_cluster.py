@@ -32,6 +32,7 @@ async def test_settings_are_shown_and_changed_one_by_one(make_grid: MakeGrid) ->
         "erasure_coding_after_ms": 3_600_000,
         "maintenance_window": "",
         "disk_tiering": "off",
+        "minio_habits": "off", "minio_compatible": "off", "minio_region": "", "minio_origins": "*",
         "drop_leading_slash": "off",
         "minio_access": "off",
         "root_access": "on",

@@ -8,6 +8,8 @@ import pytest
 
 from mys3d.cli.run import server
 from mys3d.config import NodeConfig
+from mys3d.disks.local import LocalDisks
+from mys3d.node.bootstrap import first_settings
 from tests.free_ports import free_port_run
 
 
@@ -191,3 +193,18 @@ def test_only_a_new_node_avoids_a_taken_port_that_nobody_named(
         mys3d(*words)
     moved, named, old = (getattr(config, f"{use}_bind").port for config in started)
     assert moved == started[0].remembered[f"{use}_port"] != named == old == port + above
+
+
+def test_a_new_cluster_gets_minios_answers_unless_it_is_a_fixture_or_told_otherwise(
+    mys3d: Any, started: list[NodeConfig], monkeypatch: Any
+) -> None:
+    monkeypatch.setattr(server, "run_temporary", lambda config, **_: started.append(config))
+    for options in ([], ["--temporary"], ["--temporary", "--until-stdin-closes"]):
+        mys3d("server", "data", *options)
+    for name, value in (("MYS3D_MINIO_HABITS", "off"), ("MYS3D_MINIO_COMPATIBLE", "false")):
+        with monkeypatch.context() as patch:
+            patch.setenv(name, value)
+            mys3d("server", "data")
+    first = [first_settings(config, LocalDisks()) for config in started]
+    assert [each.minio_habits for each in first] == ["on", "on", None, "off", None]
+    assert [each.minio_compatible for each in first] == ["on", "on", "on", "on", None]

@@ -1,0 +1,68 @@
+"""The cluster takes the `s3.minio_compatible` on which its members agree."""
+
+from dataclasses import replace
+
+import pytest
+import trio
+
+from mys3d import limits
+from mys3d.config.minio_compatibility import Compatibility
+from mys3d.duties.duty import run_duties
+from mys3d.duties.membership import minio_compatibility
+from mys3d.duties.membership.minio_compatibility import SharedCompatibility
+from mys3d.registry import queries
+from mys3d.registry.commands import ChangeSettings, UpdateMember
+
+OWN = Compatibility(True, "home", ("https://a.org", "https://b.org"))
+
+
+def inherited(ports):
+    return Compatibility().within(queries.settings(ports.registry.view()))
+
+
+@pytest.fixture
+async def first(make_grid, nursery, monkeypatch):
+    """Starts the duty on the first of two nodes. `told` has what the other one answers; empty: it is away."""
+    grid = await make_grid(2)
+
+    async def start(own, told):
+        ports = replace(grid[0].ports, compatibility=own)
+        status = await ports.peers.status(grid[1].ports.node)
+
+        async def statuses(_):
+            return {status.node: replace(status, compatibility=told[0])} if told else {}
+
+        monkeypatch.setattr(minio_compatibility, "statuses", statuses)
+        await nursery.start(run_duties, [SharedCompatibility(ports).duty])
+        await trio.sleep(1)
+        return ports
+
+    return start
+
+
+async def test_the_cluster_takes_the_setting_once_every_member_has_confirmed_it(first, autojump_clock):
+    told = []
+    ports = await first(OWN, told)
+    assert inherited(ports) == Compatibility()
+    told.append(OWN)
+    await trio.sleep(2 * limits.compatibility_look_seconds)
+    assert inherited(ports) == OWN
+
+
+@pytest.mark.parametrize("other", [Compatibility(), Compatibility(False), Compatibility(True, "", ("*",))])
+async def test_nothing_changes_if_a_member_inherits_or_differs(first, autojump_clock, other):
+    assert inherited(await first(OWN, [other])) == Compatibility()
+
+
+async def test_a_later_change_by_the_operator_stays(first, autojump_clock):
+    ports = await first(OWN, [OWN])
+    await ports.registry.propose(ChangeSettings(minio_origins="https://c.org"))
+    await ports.registry.propose(UpdateMember(ports.node, zone="other"))
+    await trio.sleep(2 * limits.compatibility_look_seconds)
+    assert inherited(ports).origins == ("https://c.org",)
+
+
+async def test_members_that_all_switch_it_off_switch_it_off_for_the_cluster(first, autojump_clock):
+    ports = await first(OWN, [OWN])
+    await first(Compatibility(False), [Compatibility(False)])
+    assert not inherited(ports).is_on
