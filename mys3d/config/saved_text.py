@@ -10,11 +10,17 @@ from typing import Final
 _MARKS: Final = ((codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF16_LE, "utf-16-le"), (codecs.BOM_UTF16_BE, "utf-16-be"))
 
 
-def decode(data: bytes) -> str:
+def decode(data: bytes, errors: str = "strict") -> str:
     """Return the text with `\\n` as its only line end. Raises UnicodeDecodeError."""
     mark, encoding = encoding_of(data)
-    text = data[len(mark) :].decode(encoding)
+    text = data[len(mark) :].decode(encoding, errors)
     return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def why_not_text(error: UnicodeDecodeError) -> str:
+    """Say where `decode` has failed and what to do, as the rest of a sentence that begins with the file's name."""
+    line = decode(error.object[: error.start], errors="replace").count("\n") + 1
+    return f"cannot be read as text: line {line} is not {error.encoding.upper()}; save it as UTF-8"
 
 
 def encoding_of(data: bytes) -> tuple[bytes, str]:

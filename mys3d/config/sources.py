@@ -13,7 +13,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.config.record import Problem
-from mys3d.config.saved_text import decode
+from mys3d.config.saved_text import decode, why_not_text
 
 TOML_NAME: Final = "cluster.toml"
 DATA_NAME: Final = "mys3d-data"
@@ -104,8 +104,7 @@ def _read(path: Path, read: Callable[[Path], bytes], problems: list[Problem], *,
     except OSError as error:
         problems.append(Problem(str(path), f"cannot be read: {error.strerror}"))
     except UnicodeDecodeError as error:
-        found = f"byte {error.start} is not {error.encoding.upper()}"
-        problems.append(Problem(str(path), f"cannot be read as text: {found}; save it as UTF-8"))
+        problems.append(Problem(str(path), why_not_text(error)))
     return ""
 
 

@@ -13,6 +13,7 @@ import msgspec
 
 from mys3d.config.record import Problem
 from mys3d.config.settings import BY_PATH, TABLES
+from mys3d.messages.syntax import stray_character
 
 _PLACE: Final = re.compile(r"(.*) \(at (?:line (\d+), column (\d+)|end of document)\)", re.DOTALL)
 _WORD: Final = re.compile(r"[\w-]+")
@@ -135,7 +136,9 @@ def syntax_problem(name: str, lines: tuple[str, ...], error: tomllib.TOMLDecodeE
     message = match[1] if match else str(error)
     if match is None or match[2] is None:
         return problem_in(name, lines, max(len(lines), 1), 1, f"this is not TOML: {message}")
-    return problem_in(name, lines, int(match[2]), int(match[3]), f"this is not TOML: {message}")
+    line, column = int(match[2]), int(match[3])
+    cause = stray_character("".join(lines[line - 1 : line])[column - 1 : column])
+    return problem_in(name, lines, line, column, f"this is not TOML: {cause or message}")
 
 
 def problem_in(name: str, lines: tuple[str, ...], line: int, column: int, message: str) -> Problem:

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple, TypeGuard, TypeVar
 from mys3d import limits
 from mys3d.errors import message_of
 from mys3d.messages import Message
+from mys3d.messages.syntax import json_fault
 from mys3d.model.access import is_minio_policy
 from mys3d.policy import claims
 from mys3d.policy.audience import KEY_ENDINGS, with_mapped_audience
@@ -442,13 +443,12 @@ def json_of(text: str) -> object:
 
 
 def _syntax_fault(error: json.JSONDecodeError) -> Message:
-    """At a trailing comma, Python 3.13 points to the comma, and earlier versions to the bracket after it."""
-    text = error.doc
-    comma = error.pos if text.startswith(",", error.pos) else len(text[: error.pos].rstrip()) - 1
-    if not (text.startswith(",", comma) and text[comma + 1 :].lstrip().startswith(("]", "}"))):
-        return Message("policy.not-json", line=error.lineno, column=error.colno, error=error.msg)
-    at = json.JSONDecodeError("", text, comma)
-    return Message("policy.trailing-comma", line=at.lineno, column=at.colno)
+    line, column, cause = json_fault(error)
+    if cause is None:
+        return Message("policy.not-json", line=line, column=column, error=error.msg)
+    if cause.is_a("syntax.trailing-comma"):  # a released id, which older nodes know
+        return Message("policy.trailing-comma", line=line, column=column)
+    return Message("policy.not-json-because", line=line, column=column, cause=cause)
 
 
 def fields_of(found: object, place: str | Message, known: Sequence[str] | None) -> dict[str, object]:

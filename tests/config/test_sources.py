@@ -31,7 +31,7 @@ def test_a_file_given_by_name_must_exist(tmp_path: Path, monkeypatch: pytest.Mon
 def test_a_file_that_is_not_text_is_a_problem(tmp_path: Path) -> None:
     (tmp_path / "cluster.toml").write_bytes(b"ok \xff")
     (problem,) = read_sources(directory=tmp_path).problems
-    assert problem.message == "cannot be read as text: byte 3 is not UTF-8; save it as UTF-8"
+    assert problem.message == "cannot be read as text: line 1 is not UTF-8; save it as UTF-8"
 
 
 def test_a_directory_in_place_of_a_file_is_a_problem(tmp_path: Path) -> None:

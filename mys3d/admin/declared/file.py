@@ -16,9 +16,10 @@ from mys3d import limits
 from mys3d.admin.calls import DeclaredFault
 from mys3d.admin.declared.state import Document, State, read_state
 from mys3d.config import Problem
-from mys3d.config.saved_text import decode
+from mys3d.config.saved_text import decode, why_not_text
 from mys3d.config.toml_text import place_of, problem_in, syntax_problem
 from mys3d.messages import Message
+from mys3d.messages.syntax import json_fault
 
 
 class DeclaredFile(msgspec.Struct, frozen=True):
@@ -42,15 +43,15 @@ def read_declared(path: Path, environ: Mapping[str, str]) -> DeclaredFile:
     except OSError as error:
         return _broken(name, Problem(name, f"cannot be read: {error.strerror or error}"))
     except UnicodeDecodeError as error:
-        found = f"byte {error.start} is not {error.encoding.upper()}"
-        return _broken(name, Problem(name, f"cannot be read as text: {found}; save it as UTF-8"))
-    lines = () if text.lstrip().startswith("{") else tuple(text.splitlines())
+        return _broken(name, Problem(name, why_not_text(error)))
+    lines = () if text.lstrip().startswith(("{", "//", "/*")) else tuple(text.splitlines())
     try:
         document = tomllib.loads(text) if lines else json.loads(text or "{}")
     except tomllib.TOMLDecodeError as error:
         return _broken(name, syntax_problem(name, lines, error))
     except json.JSONDecodeError as error:
-        return _broken(name, Problem(f"{name}:{error.lineno}:{error.colno}", f"this is not JSON: {error.msg}"))
+        line, column, cause = json_fault(error)
+        return _broken(name, Problem(f"{name}:{line}:{column}", f"this is not JSON: {cause or error.msg}"))
     faults = _gather(document, path.parent, environ)
     state = read_state(document)
     broken = {fault.path for fault in faults}
@@ -94,16 +95,23 @@ def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) 
             try:
                 table[name] = json.loads(decode(_content(folder / value)))
             except (OSError, ValueError) as error:
-                why = (
-                    error.strerror or str(error)
-                    if isinstance(error, OSError)
-                    else Message("declared.file-not-json", error=str(error))
-                )
+                why = _why_unreadable(error)
                 faults.append(DeclaredFault(path, Message("declared.unreadable-file", file=value, cause=why)))
     for user in _table(document, "users").values():
         for table in (user, *_table(user, "keys").values()):
             _put_secret(table, folder, environ)
     return faults
+
+
+def _why_unreadable(error: OSError | ValueError) -> str | Message:
+    if isinstance(error, OSError):
+        return error.strerror or str(error)
+    if isinstance(error, UnicodeDecodeError):
+        return f"it {why_not_text(error)}"
+    if isinstance(error, json.JSONDecodeError):
+        line, column, cause = json_fault(error)
+        return Message("declared.file-not-json", error=f"line {line}, column {column}: {cause or error.msg}")
+    return Message("declared.file-not-json", error=str(error))
 
 
 def _put_secret(table: object, folder: Path, environ: Mapping[str, str]) -> None:

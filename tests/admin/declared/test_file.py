@@ -49,7 +49,7 @@ def test_every_fault_has_its_line(tmp_path: Path) -> None:
     [
         (b"[buckets", "this is not TOML"),
         (b'{"buckets": }', "this is not JSON"),
-        (b'a = "\xff"', "cannot be read as text: byte 5 is not UTF-8; save it as UTF-8"),
+        (b'a = "\xff"', "cannot be read as text: line 1 is not UTF-8; save it as UTF-8"),
         (b"#" * (limits.declared_bytes_max + 1), "cannot be read: expected at most 30720 bytes"),
     ],
 )
