@@ -8,7 +8,7 @@ import json
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import IO, Any, Final
+from typing import Any, Final
 
 import click
 import msgspec
@@ -22,6 +22,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo, echo_result
 from mys3d.cli.profiles import profile_option
 from mys3d.cli.subcommands import OnDemand
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.messages import Message
 from mys3d.model.declarations import without_secrets
 
@@ -36,11 +37,11 @@ def data_option(command: Command) -> Command:
     return local_data_option(profile_option(command))
 
 
-def policy_text(file: IO[str], code: Exit = Exit.FAILED) -> str:
+def policy_text(file: TextFile, code: Exit = Exit.FAILED) -> str:
     """The JSON in a file that an option names. An empty one would pass for an option that was not given."""
     from mys3d.policy.language import PolicyFault, json_of
 
-    text, name = file.read(), getattr(file, "name", "the file")
+    text, name = file.read(), file.name
     if not text.strip():
         raise Failure(f"{name} is empty: expected a policy in JSON", code=code)
     try:
@@ -136,13 +137,13 @@ def _option(call: Call, field: inspect.Field) -> click.Option:
     flag = f"--{field.name.replace('_', '-')}"
     if call.is_secret(field.name):  # every account of the machine can see the arguments of a process
         flag = f"{flag}-file"
-        given |= {"type": click.File(), "metavar": "FILE", "callback": _read_line}
+        given |= {"type": TEXT_FILE, "metavar": "FILE", "callback": _read_line}
         given["help"] += " From a file; -: standard input."
     return click.Option([flag, field.name], **given)
 
 
-def _read_line(_context: click.Context, _option: click.Parameter, file: IO[str] | None) -> str | None:
-    return None if file is None else file.read().rstrip("\r\n")
+def _read_line(_context: click.Context, _option: click.Parameter, file: TextFile | None) -> str | None:
+    return None if file is None else file.read_secret()
 
 
 def _run(

@@ -16,6 +16,7 @@ import msgspec
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.suggestions import PROFILE, named_profile
+from mys3d.config.saved_text import decode
 from mys3d.filesystem.durable import write_aside
 
 VARIABLE: Final = "MYS3D_PROFILE"
@@ -118,7 +119,7 @@ def read_profile(name: str) -> Profile:
         hint = f"chmod 600 {shlex.quote(str(path))}"
         raise Failure(f"{path} holds a secret key, and other accounts have access to it", hint, Exit.CONFIG)
     try:
-        return msgspec.structs.replace(msgspec.json.decode(text, type=Profile), name=name)
+        return msgspec.structs.replace(msgspec.json.decode(decode(text), type=Profile), name=name)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         hint = f"mys3d profile add {name} URL --replace"
         raise Failure(f"{path} is not a profile: {error}", hint, Exit.CONFIG) from error

@@ -5,7 +5,7 @@ every account of a machine can see the arguments of a process.
 """
 
 import re
-from typing import IO, Final
+from typing import Final
 from urllib.parse import urlsplit
 
 import click
@@ -20,9 +20,9 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, ask_yes, echo, echo_result, json_of, json_option
 from mys3d.cli.profiles import Profile
 from mys3d.cli.tables import print_table
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.model.admin_calls import is_loopback
 
-_TEXT: Final = click.File(errors="replace")
 _URL: Final = re.compile(
     r"https?://(?:[\w-]+(?:\.[\w-]+)*\.?|\[[0-9a-fA-F:.]+\])(?::(?P<port>[0-9]{1,5}))?(?:/[\w.~-]+)*", re.ASCII
 )
@@ -45,11 +45,11 @@ def profile() -> None:
 @click.option("--access-key", metavar="KEY", help="The access key of root or of an administrator [a prompt].")
 @click.option(
     "--secret-key-file",
-    type=_TEXT,
+    type=TEXT_FILE,
     metavar="FILE",
     help="A file with the secret key, or - for standard input [a prompt].",
 )
-@click.option("--ca-file", type=_TEXT, metavar="FILE", help="PEM certificates to trust [those of the system].")
+@click.option("--ca-file", type=TEXT_FILE, metavar="FILE", help="PEM certificates to trust [those of the system].")
 @click.option("--fingerprint", metavar="SHA256", help="Accept only the certificate with this fingerprint.")
 @click.option("--allow-http", is_flag=True, help="Accept an http:// URL of another machine.")
 @click.option("--replace", "replaces", is_flag=True, help="Replace the profile of this name.")
@@ -61,8 +61,8 @@ def profile_add(
     name: str,
     url: str,
     access_key: str | None,
-    secret_key_file: IO[str] | None,
-    ca_file: IO[str] | None,
+    secret_key_file: TextFile | None,
+    ca_file: TextFile | None,
     fingerprint: str | None,
     allow_http: bool,
     replaces: bool,
@@ -107,7 +107,7 @@ def _checked_url(text: str, *, allows_http: bool) -> str:
     return url
 
 
-def _trust(url: str, ca_file: IO[str] | None, fingerprint: str | None) -> tuple[str, str]:
+def _trust(url: str, ca_file: TextFile | None, fingerprint: str | None) -> tuple[str, str]:
     """The authority and the fingerprint of a profile. The second is also read as openssl prints it."""
     if ca_file is not None and fingerprint is not None:
         raise Failure("--ca-file and --fingerprint exclude each other", code=Exit.USAGE)
@@ -118,18 +118,18 @@ def _trust(url: str, ca_file: IO[str] | None, fingerprint: str | None) -> tuple[
         if not _FINGERPRINT.fullmatch(digits):
             raise Failure(f"expected a SHA-256 fingerprint of 64 hex digits, found {fingerprint}", code=Exit.USAGE)
         return "", digits
-    authority = "" if ca_file is None else ca_file.read()
+    authority = "" if ca_file is None else ca_file.read_pem()
     if ca_file is not None and not authority.strip():
         raise Failure("the file of --ca-file is empty: expected PEM certificates", code=Exit.CONFIG)
     return authority, ""
 
 
-def _keys(access_key: str | None, secret_key_file: IO[str] | None) -> tuple[str, str]:
+def _keys(access_key: str | None, secret_key_file: TextFile | None) -> tuple[str, str]:
     if (access_key is None or secret_key_file is None) and not has_terminal():
         hint = "add --access-key KEY and --secret-key-file FILE; on the node, `mys3d key root` prints root's key"
         raise Failure("there is no terminal to type the key", hint, Exit.USAGE)
     access_key = (ask("access key") if access_key is None else access_key).strip()
-    secret = ask("secret key", is_secret=True) if secret_key_file is None else secret_key_file.read().rstrip("\r\n")
+    secret = ask("secret key", is_secret=True) if secret_key_file is None else secret_key_file.read_secret()
     if not _ACCESS_KEY.fullmatch(access_key) or not secret:
         raise Failure("expected an access key of printable ASCII characters, and its secret key", code=Exit.USAGE)
     return access_key, secret

@@ -3,8 +3,6 @@
 Invariant: a command that changes a right prints the rights as they are afterwards.
 """
 
-from typing import Any
-
 import click
 from msgspec.structs import replace
 
@@ -16,6 +14,7 @@ from mys3d.cli.configuration import admin_access
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_document, echo_result, json_of, json_option
 from mys3d.cli.tables import print_table
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.policy import minio
 from mys3d.policy.language import PolicyFault
 
@@ -91,13 +90,16 @@ def add_rights(commands: click.Group, kind: str) -> None:
     @data_option
     @json_option
     @_buckets
-    @click.option(
-        "--file", metavar="FILE", type=click.File(), help="Attach this file as an inline policy called POLICY."
-    )
+    @click.option("--file", metavar="FILE", type=TEXT_FILE, help="Attach this file as an inline policy called POLICY.")
     @click.argument("name", metavar=kind.upper())
     @click.argument("policies", metavar="POLICY...", nargs=-1, required=True)
     def attach(
-        data: str | None, as_json: bool, buckets: tuple[str, ...], file: Any, name: str, policies: tuple[str, ...]
+        data: str | None,
+        as_json: bool,
+        buckets: tuple[str, ...],
+        file: TextFile | None,
+        name: str,
+        policies: tuple[str, ...],
     ) -> None:
         text = "" if file is None else policy_text(file)
         wanted = replace(_of(kind, name), attach=policies, buckets=buckets, text=text)
@@ -157,8 +159,8 @@ policy.add_command(simulate)
 @json_option
 @click.option("--minio", "is_minio", is_flag=True, help="Give the policy the meaning that it has at MinIO.")
 @click.argument("name")
-@click.argument("file", type=click.File())
-def policy_create(data: str | None, as_json: bool, is_minio: bool, name: str, file: Any) -> None:
+@click.argument("file", type=TEXT_FILE)
+def policy_create(data: str | None, as_json: bool, is_minio: bool, name: str, file: TextFile) -> None:
     """Create or replace a policy from a file in IAM's format, or from standard input with -."""
     try:
         text = minio.wrap(policy_text(file, Exit.USAGE)) if is_minio else policy_text(file)

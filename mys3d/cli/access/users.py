@@ -9,7 +9,7 @@ import time
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import IO, Any, Final
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 import click
@@ -28,6 +28,7 @@ from mys3d.cli.nodes import running_nodes
 from mys3d.cli.output import ask, echo, echo_export, echo_result, json_of, json_option
 from mys3d.cli.profiles import AdminAccess, Profile, write_profile
 from mys3d.cli.tables import print_table
+from mys3d.cli.text_files import TEXT_FILE, TextFile, first_line_of_input
 from mys3d.config import Credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.messages.units import parse_span
@@ -111,7 +112,7 @@ def user_password(data: str | None, as_json: bool, remove: bool, must_change: bo
 def _new_password(name: str) -> str:
     if sys.stdin.isatty():
         return ask(f"new password of {name}", is_secret=True, twice=True)
-    password = sys.stdin.readline().rstrip("\r\n")
+    password = first_line_of_input()
     if not password:
         raise Failure("there is no password on standard input", "mys3d help user password", Exit.USAGE)
     return password
@@ -136,7 +137,7 @@ _LIMITS: Final = (
         help="Limit the key to reading and writing objects, without bucket settings.",
     ),
     click.option("--write-only", "only", flag_value="write-only", help="Limit the key to uploads."),
-    click.option("--policy", metavar="FILE", type=click.File(), help="Limit the key to what this policy allows."),
+    click.option("--policy", metavar="FILE", type=TEXT_FILE, help="Limit the key to what this policy allows."),
     click.option("--expires", metavar="TIME", help="When the key expires, from now: 90m, 24h, 30d, or never."),
 )
 
@@ -154,7 +155,7 @@ def _limits(command: Command) -> Command:
 @_limits
 @click.option("--access-key", metavar="KEY", default="", help="Use this access key, such as one from another store.")
 @click.option(
-    "--secret-key-file", metavar="FILE", type=click.File(), help="A file with the secret key, or - for standard input."
+    "--secret-key-file", metavar="FILE", type=TEXT_FILE, help="A file with the secret key, or - for standard input."
 )
 @click.argument("name", metavar="USER")
 def key_create(data: str | None, as_json: bool, name: str, **given: Any) -> None:
@@ -167,18 +168,18 @@ def key_create(data: str | None, as_json: bool, name: str, **given: Any) -> None
 
 
 def _key_wanted(
-    name: str, access_key: str, secret_key_file: IO[str] | None, expires: str | None, **given: Any
+    name: str, access_key: str, secret_key_file: TextFile | None, expires: str | None, **given: Any
 ) -> calls.CreateKey:
     if secret_key_file is not None and not access_key:
         raise Failure("a secret belongs to an access key", "add --access-key KEY", Exit.USAGE)
-    secret = "" if secret_key_file is None else secret_key_file.read().rstrip("\r\n")
+    secret = "" if secret_key_file is None else secret_key_file.read_secret()
     limits = _limits_wanted(**given)
     return calls.CreateKey(
         name, expires_seconds=_seconds(expires) or 0, access_key=access_key, secret_key=secret, **limits
     )
 
 
-def _limits_wanted(buckets: tuple[str, ...], only: str | None, policy: IO[str] | None) -> dict[str, Any]:
+def _limits_wanted(buckets: tuple[str, ...], only: str | None, policy: TextFile | None) -> dict[str, Any]:
     """The fields that `key create` and `key change` share."""
     return {
         "buckets": buckets,

@@ -5,7 +5,6 @@ every selected object was exported, from metadata that is known to be complete.
 """
 
 import base64
-import binascii
 import errno
 import json
 import os
@@ -44,6 +43,7 @@ from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
 from mys3d.cli.output import echo, progress_display
 from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.config import NodeConfig
+from mys3d.config.saved_text import decode
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import is_file, list_matching
 from mys3d.messages.units import size
@@ -209,8 +209,8 @@ def _customer_key(path: Path) -> bytes:
     with path.expanduser().open("rb") as file:
         data = file.read(_KEY_FILE_BYTES_MAX)
     try:
-        key = data if len(data) == KEY_BYTES else base64.b64decode(data.strip(), validate=True)
-    except binascii.Error:
+        key = data if len(data) == KEY_BYTES else base64.b64decode(decode(data).strip(), validate=True)
+    except ValueError:  # it is not text, or not Base64
         key = b""
     if len(key) != KEY_BYTES:
         raise Failure(f"expected a key of {KEY_BYTES} bytes or its Base64 in {path}", code=Exit.USAGE)

@@ -6,7 +6,7 @@ Invariant: the keys of a bucket come from the environment, as for `mys3d backup`
 import time
 from functools import partial
 from pathlib import Path
-from typing import IO, Any, Final
+from typing import Any, Final
 
 import click
 from click.core import ParameterSource
@@ -29,6 +29,7 @@ from mys3d.cli.profiles import AdminAccess, path_at_node
 from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.tables import print_table
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.messages.units import parse_span, span
 from mys3d.model.schedules import DEFAULT, Result, Task, is_bucket, mistake
 
@@ -85,12 +86,12 @@ def schedule(context: click.Context, data: str | None, as_json: bool) -> None:
     metavar="TIME",
     help="How often the newest backup is verified [never].",
 )
-@click.option("--ca-file", type=click.File(errors="replace"), metavar="FILE", help="PEM certificates to trust.")
+@click.option("--ca-file", type=TEXT_FILE, metavar="FILE", help="PEM certificates to trust.")
 @_root_disk_option
 @data_option
 @json_option
 def schedule_set(
-    destination: str, keep: int | None, ca_file: IO[str] | None, data: str | None, as_json: bool, **given: Any
+    destination: str, keep: int | None, ca_file: TextFile | None, data: str | None, as_json: bool, **given: Any
 ) -> None:
     """Test a destination and back up to it regularly. This replaces the schedule of the same name.
 
@@ -99,7 +100,7 @@ def schedule_set(
     """
     refuse_bare_word(destination)
     destination = _absolute(admin_access(data), destination)
-    authority = "" if ca_file is None else ca_file.read()
+    authority = "" if ca_file is None else ca_file.read_pem()
     request = calls.SetBackupSchedule(destination, keep=keep or 0, authority=authority, **given)
     if wrong := mistake(request.name, destination, request.every_seconds, request.at):  # the audit log keeps the URL
         raise Failure(wrong, "mys3d backup schedule set --help", Exit.USAGE)

@@ -7,7 +7,7 @@ code.
 import shlex
 import sys
 from collections.abc import Iterator
-from typing import IO, Any, Final
+from typing import Any, Final
 
 import click
 import msgspec
@@ -20,10 +20,10 @@ from mys3d.cli.configuration import admin_access
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, echo, echo_result, json_of, json_option, progress_display
 from mys3d.cli.suggestions import with_data
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.messages.units import size, span
 from mys3d.model.capabilities import KEY_SHAPES, OPTIONAL, Feature, Support
 
-_TEXT: Final = click.File(errors="replace")
 _name_option: Final = click.option("--name", default="", help="The name of the target [that of the bucket].")
 _yes_option: Final = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 _TITLES: Final = {Support.YES: "supported", Support.NO: "not supported", Support.UNPROVEN: "not proven"}
@@ -74,10 +74,13 @@ def replicate() -> None:
 @replicate.command("add")
 @click.option("--access-key", required=True, metavar="KEY", help="An access key of the other store.")
 @click.option(
-    "--secret-file", type=_TEXT, metavar="FILE", help="A file with the secret key, or - for standard input [a prompt]."
+    "--secret-file",
+    type=TEXT_FILE,
+    metavar="FILE",
+    help="A file with the secret key, or - for standard input [a prompt].",
 )
 @click.option("--region", default="us-east-1", help="The region of the other bucket [us-east-1].")
-@click.option("--ca-file", type=_TEXT, metavar="FILE", help="PEM certificates to trust [those of the system].")
+@click.option("--ca-file", type=TEXT_FILE, metavar="FILE", help="PEM certificates to trust [those of the system].")
 @click.option("--prefix", default="", help="Only keys that begin with it.")
 @click.option("--deletes", is_flag=True, help="Delete the copy of a version that a client deletes permanently.")
 @click.option(
@@ -92,7 +95,7 @@ def replicate() -> None:
 @click.argument("bucket")
 @click.argument("url")
 def replicate_add(
-    secret_file: IO[str] | None, ca_file: IO[str] | None, data: str | None, as_json: bool, **given: Any
+    secret_file: TextFile | None, ca_file: TextFile | None, data: str | None, as_json: bool, **given: Any
 ) -> None:
     """Copy BUCKET to URL, such as https://s3.example.com/photos.
 
@@ -103,8 +106,8 @@ def replicate_add(
         raise Failure("expected an address without credentials", "--access-key KEY --secret-file FILE", Exit.USAGE)
     if secret_file is None and not sys.stdin.isatty():
         raise Failure("there is no terminal to type the secret", "--secret-file FILE", Exit.USAGE)
-    secret = secret_file.read().rstrip("\r\n") if secret_file else ask("Secret", is_secret=True)
-    request = calls.AddReplication(secret=secret, authority=ca_file.read() if ca_file else "", **given)
+    secret = secret_file.read_secret() if secret_file else ask("Secret", is_secret=True)
+    request = calls.AddReplication(secret=secret, authority=ca_file.read_pem() if ca_file else "", **given)
     made = call(admin_access(data), request, limits.replication_call_seconds)
     done = f"{made.bucket} is replicated to the target {made.target}; to follow it: mys3d replicate status"
     notes = [with_data(str(each)) for each in made.notes]

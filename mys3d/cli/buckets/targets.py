@@ -3,7 +3,7 @@
 Invariant: a secret is read from a file, because every account of a machine can see the arguments of a process.
 """
 
-from typing import IO, Any, Final
+from typing import Any, Final
 
 import click
 
@@ -15,10 +15,10 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_result, json_of, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.tables import print_table
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.messages.units import span
 from mys3d.model.targets import FORMS, EventBacklog, Kind, mistake
 
-_TEXT: Final = click.File(errors="replace")
 _KINDS: Final = "\b\nKinds, their addresses and their options:\n" + "\n".join(
     f"  {kind:8} {' '.join(f'{each}://' for each in form.schemes):20} "
     + " ".join([*form.required, *(f"[{each}]" for each in form.optional)])
@@ -37,11 +37,11 @@ def target() -> None:
 )
 @click.option(
     "--secret-file",
-    type=_TEXT,
+    type=TEXT_FILE,
     metavar="FILE",
     help="A file with its secret key, token or password, or - for standard input.",
 )
-@click.option("--ca-file", type=_TEXT, metavar="FILE", help="PEM certificates to trust [those of the system].")
+@click.option("--ca-file", type=TEXT_FILE, metavar="FILE", help="PEM certificates to trust [those of the system].")
 @click.option(
     "--for-bucket", "buckets", metavar="PATTERN", multiple=True, help="Buckets that may use it [all; s3: none]."
 )
@@ -52,11 +52,11 @@ def target() -> None:
 @click.argument("kind", type=click.Choice([each.value for each in Kind]), metavar="KIND")
 @click.argument("address")
 def target_add(
-    secret_file: IO[str] | None, ca_file: IO[str] | None, data: str | None, as_json: bool, kind: str, **given: Any
+    secret_file: TextFile | None, ca_file: TextFile | None, data: str | None, as_json: bool, kind: str, **given: Any
 ) -> None:
     """Define a target, which the configurations of buckets can then name."""
-    secret = "" if secret_file is None else secret_file.read().rstrip("\r\n")
-    authority = "" if ca_file is None else ca_file.read()
+    secret = "" if secret_file is None else secret_file.read_secret()
+    authority = "" if ca_file is None else ca_file.read_pem()
     request = calls.AddTarget(kind=Kind(kind), secret=secret, authority=authority, **given)
     options = {name: value for name, _, value in (each.partition("=") for each in request.options)}
     if wrong := mistake(request.name, request.kind, request.address, options):  # the audit log would keep a password

@@ -4,7 +4,6 @@ Invariant: its URL is a secret, so it is typed or read from a file: every accoun
 """
 
 import sys
-from typing import IO, Final
 
 import click
 
@@ -18,9 +17,8 @@ from mys3d.cli.configuration import admin_access
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, echo_result, json_option
 from mys3d.cli.suggestions import with_data
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.model.webhooks import Format
-
-_TEXT: Final = click.File(errors="replace")
 
 
 @click.group()
@@ -29,7 +27,9 @@ def alerts() -> None:
 
 
 @alerts.command("set", context_settings={"allow_extra_args": True})
-@click.option("--url-file", type=_TEXT, metavar="FILE", help="A file with the URL, or - for standard input [a prompt].")
+@click.option(
+    "--url-file", type=TEXT_FILE, metavar="FILE", help="A file with the URL, or - for standard input [a prompt]."
+)
 @click.option(
     "--format",
     "form",
@@ -37,17 +37,17 @@ def alerts() -> None:
     help="The message format [by its host for ntfy.sh, Slack and Discord; else json].",
 )
 @click.option(
-    "--token-file", type=_TEXT, metavar="FILE", help="A file with a bearer token, or a whole Authorization header."
+    "--token-file", type=TEXT_FILE, metavar="FILE", help="A file with a bearer token, or a whole Authorization header."
 )
-@click.option("--ca-file", type=_TEXT, metavar="FILE", help="PEM certificates to trust [those of the system].")
+@click.option("--ca-file", type=TEXT_FILE, metavar="FILE", help="PEM certificates to trust [those of the system].")
 @click.option("--label", default="", metavar="TEXT", help="The name of the cluster in messages [the start of its id].")
 @data_option
 @json_option
 def alerts_set(
-    url_file: IO[str] | None,
+    url_file: TextFile | None,
     form: str | None,
-    token_file: IO[str] | None,
-    ca_file: IO[str] | None,
+    token_file: TextFile | None,
+    ca_file: TextFile | None,
     label: str,
     data: str | None,
     as_json: bool,
@@ -59,7 +59,7 @@ def alerts_set(
     if url_file is None and not sys.stdin.isatty():
         raise Failure("there is no terminal to type the URL", "mys3d alerts set --url-file FILE", Exit.USAGE)
     url = (url_file.read() if url_file else ask("URL of the webhook", is_secret=True)).strip()
-    token, authority = token_file.read().strip() if token_file else "", ca_file.read() if ca_file else ""
+    token, authority = token_file.read().strip() if token_file else "", ca_file.read_pem() if ca_file else ""
     request = calls.SetAlerts(url, None if form is None else Format(form), token, label, authority)
     made = call(admin_access(data), request)
     echo_result(made, as_json, _line(made), with_data("to try it: mys3d alerts test"))

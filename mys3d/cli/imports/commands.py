@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import IO, Final, TypeVar
+from typing import Final, TypeVar
 
 import click
 from msgspec.structs import asdict, replace
@@ -40,6 +40,7 @@ from mys3d.cli.output import echo, echo_result, json_of, json_option
 from mys3d.cli.profiles import AdminAccess, Profile, path_at_node
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
+from mys3d.cli.text_files import TEXT_FILE, TextFile
 from mys3d.cli.times import local_time
 from mys3d.messages.units import counted, span
 from mys3d.model.imports import Phase
@@ -78,7 +79,7 @@ class Run:
 @click.option("--region", help="The region of the source [AWS_DEFAULT_REGION, us-east-1].")
 @click.option(
     "--ca-file",
-    type=click.File(errors="replace"),
+    type=TEXT_FILE,
     metavar="FILE",
     help="PEM certificates to trust [those of the system].",
 )
@@ -93,7 +94,7 @@ def import_command(
     keep_deleted: bool,
     compare: bool,
     region: str | None,
-    ca_file: IO[str] | None,
+    ca_file: TextFile | None,
     data: str | None,
     **options: bool,
 ) -> None:
@@ -119,7 +120,7 @@ def import_command(
             echo(_ALREADY_COMPARING, err=True)
     else:
         request, hint = with_keys(run.access, request, region, yes=run.yes)
-        status = run.call(replace(request, authority="" if ca_file is None else ca_file.read()))
+        status = run.call(replace(request, authority="" if ca_file is None else ca_file.read_pem()))
     _carry_out(run, status, hint)
 
 
