@@ -125,6 +125,9 @@ def failure_of(error: BaseException) -> Failure | None:
             return Failure(without_ids(message_of(error)), code=Exit.UNREACHABLE)
         case OutcomeUnknown():
             return Failure(without_ids(message_of(error)), "look at `mys3d status` before trying again", Exit.TIMEOUT)
+        case UnicodeEncodeError(object=path) if path.startswith("/"):
+            hint = "give it a name in UTF-8, and use a UTF-8 locale, such as LC_ALL=C.UTF-8"
+            return Failure(f"the path {path} cannot be encoded as {error.encoding.upper()}", hint)
         case OSError():
             where = f" ({error.filename})" if error.filename else ""
             is_closed = isinstance(error, PermissionError) and bool(where)

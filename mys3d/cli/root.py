@@ -3,7 +3,6 @@
 Invariant: `mys3d --help` stays quick, so nothing here imports the server.
 """
 
-import errno
 import importlib
 import io
 import os
@@ -185,9 +184,9 @@ class LazyGroup(OnDemand):
             from mys3d.cli.profiles import only_local
 
             raise only_local(error.ctx.command_path) from error
-        except OSError as error:
+        except (OSError, UnicodeEncodeError) as error:
             failure = failure_of(error)
-            if failure is None or error.errno == errno.EPIPE:  # a reader such as `head` went away: click ends quietly
+            if failure is None or isinstance(error, BrokenPipeError):  # `head` went away: click ends quietly
                 raise
             raise failure from error
 
