@@ -15,7 +15,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, is_of_service, machine_state, other_node
 from mys3d.cli.output import ask_yes, echo, echo_result, escape, json_option
 from mys3d.cli.profiles import AdminAccess, chosen_profile, read_profile, refuse_profile
-from mys3d.cli.suggestions import data_words
+from mys3d.cli.suggestions import FOUND_DIRECTORY, data_words
 from mys3d.config import (
     ConfigurationInvalid,
     NodeConfig,
@@ -178,17 +178,21 @@ def announce(node: Note, code: Exit) -> None:
     """Say once which node was found, before the command can change it.
 
     A script that runs in the wrong directory must not reach that node. So without a terminal the command ends with
-    `code`, and it asks where it would destroy something without a question.
+    `code`. A command that would destroy something and has no question of its own asks here.
     """
     context = click.get_current_context(silent=True)
-    if context is None or context.command.name in _READING or _ANNOUNCED in context.meta:
+    if context is None or _ANNOUNCED in context.meta:
+        return
+    if context.command.name in _READING:
+        if not has_terminal():  # the commands that it suggests would not find the node
+            context.meta[FOUND_DIRECTORY] = node.data
         return
     found = f"the node {node.name} in {node.data}"
     hint = f"if that one is meant, add {data_words(node.data)}, or set MYS3D_DATA"
     refusal = Failure(f"this machine has {found}, and no directory was named", hint, code)
     if not has_terminal():
         raise refusal
-    if not context.params.get("yes", context.command.name in _TAKING):
+    if "yes" in context.params or context.command.name not in _TAKING:
         echo(f"mys3d: using {found}", err=True)
     elif not ask_yes(f"No directory was named. Use {found}?"):
         raise refusal
@@ -273,7 +277,7 @@ def check(as_json: bool, **flags: Any) -> None:
         "peers": f"{found.peers_bind} as {found.advertise_host}:{found.peers_bind.port}",
         "bulk": found.peers_bulk,
         "access key": found.access_key or "generated at the first start",
-        "bucket": found.bucket or "none",
+        "bucket": _buckets_of(found) or "none",
         "apply": found.apply or "none",
         "region": found.region,
         "log entries kept": found.log_keep_entries,
@@ -285,6 +289,12 @@ def check(as_json: bool, **flags: Any) -> None:
         echo(f"note: {note}", err=True)
     for warning in found.warnings:
         echo(f"warning: {warning}", err=True)
+
+
+def _buckets_of(found: NodeConfig) -> str:
+    """Return the buckets that the settings create at a start, with their public access."""
+    buckets = dict.fromkeys(filter(None, [found.bucket]), "none") | dict(found.buckets)
+    return ", ".join(name if access == "none" else f"{name} (public: {access})" for name, access in buckets.items())
 
 
 def _config_of_service(flags: dict[str, Any]) -> NodeConfig | None:

@@ -27,6 +27,7 @@ _OF_BACKUPS: Final = (["backup", "list"], ["backup", "verify"], ["backup", "prun
 # They take no profile, and without a directory they could reach a node of this machine.
 _ONLY_ON_A_NODE: Final = ("recover", "restore", "start")
 PROFILE: Final = "mys3d.profile"  # in the context of a command: its --profile
+FOUND_DIRECTORY: Final = "mys3d.found_directory"  # there too: the node that it has found, if it has no terminal
 _OF_A_NEW_NODE: Final = ("join", "restore", "server", "start")  # their advice is about other nodes, or is complete
 
 
@@ -51,10 +52,12 @@ def named_profile() -> str | None:
 
 
 def node_option() -> str:
-    """The option by which the command that runs now has chosen its node. Empty: it has none."""
+    """The option that leads to the node of the command that runs now. Empty: none is needed."""
     if (profile := named_profile()) is not None:
         return f"--profile {shlex.quote(profile)}"
-    return "" if (directory := named_directory()) is None else data_words(directory)
+    context = click.get_current_context(silent=True)
+    directory = named_directory() or (context and context.meta.get(FOUND_DIRECTORY))
+    return data_words(directory) if directory else ""
 
 
 def with_data(text: str, data: str | None = None) -> str:

@@ -12,6 +12,7 @@ from mys3d.cli import configuration
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.run import start
+from mys3d.cli.service.host import Host
 from tests.node.test_machine_notes import note_node
 
 
@@ -81,13 +82,70 @@ def test_a_command_that_can_change_something_first_says_which_node_it_has_found(
 
 
 @pytest.mark.usefixtures("terminal")
-@pytest.mark.parametrize("words", [("bucket", "delete", "photos", "--yes"), ("remove", "n2"), ("key", "delete", "K")])
+@pytest.mark.parametrize("words", [("remove", "n2"), ("key", "delete", "K")])
 def test_nothing_is_destroyed_on_a_found_node_without_a_question(
     mys3d: Any, tmp_path: Path, state: Path, words: tuple[str, ...]
 ) -> None:
     node = note_node(state, tmp_path / "n1")
     assert mys3d(*words, given="n\n").exit_code == Exit.NOT_FOUND
     assert f"no node runs in {node}" in mys3d(*words, given="y\n").stderr
+
+
+@pytest.mark.usefixtures("terminal")
+@pytest.mark.parametrize(
+    "words", ["bucket delete photos", "snapshot schedule backups --daily 14 --lock-daily 14d", "alerts remove"]
+)
+def test_yes_adds_no_question(mys3d: Any, tmp_path: Path, state: Path, words: str) -> None:
+    node = note_node(state, tmp_path / "n1")
+    said = mys3d(*words.split(), "--yes").stderr
+    assert said.startswith(f"mys3d: using the node n1 in {node}\nmys3d: no node runs in {node}\n")
+
+
+def test_without_a_terminal_the_suggestions_name_the_node_that_was_found(
+    mys3d: Any, tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object) -> None:
+        raise Failure("a disk has failed", "mys3d disk replace /mnt/a")
+
+    node = note_node(state, tmp_path / "n1")
+    monkeypatch.setattr("mys3d.cli.cluster.commands.call", refuse)
+    assert mys3d("status").stderr.endswith(f"-> mys3d disk replace /mnt/a --data {node}\n")
+    monkeypatch.setattr(configuration, "has_terminal", lambda: True)
+    assert mys3d("status").stderr.endswith("-> mys3d disk replace /mnt/a\n")
+
+
+def test_without_systemd_the_advised_start_works_without_a_terminal(
+    mys3d: Any, tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("mys3d.cli.service.commands.Host", lambda: Host(tmp_path))
+    assert "`mys3d start --member --data DIR`" in mys3d("service", "install").stderr
+    node, started = note_node(state, tmp_path / "n1"), []
+    monkeypatch.setattr(start, "run_here", lambda config, **_: started.append(config.data))
+    for options in (("--dry-run",), ("--data", node)):
+        result = mys3d("service", "install", *options)
+        assert (result.exit_code, "does not run systemd" in result.stderr) == (Exit.REFUSED, True)
+        assert mys3d(*result.stderr.split("`")[1].split()[1:]).exit_code == 0
+    assert started == [node, node]
+
+
+def test_the_check_shows_every_bucket_that_a_start_creates(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "bucket     none\n" in mys3d("config", "check").stdout
+    monkeypatch.setenv("MYS3D_BUCKETS", "logs,site:download")
+    assert "bucket     one, logs, site (public: download)\n" in mys3d("config", "check", "--bucket", "one").stdout
+
+
+def test_an_ascii_locale_does_not_keep_a_path_from_being_used(tmp_path: Path) -> None:
+    (tmp_path / "cluster.toml").write_text('[node]\ndata = "Daten für alle"\n', encoding="utf-8")
+    environment = os.environ | {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+    words = [sys.executable, "-m", "mys3d", "config", "check"]
+    done = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, encoding="utf-8", check=False)
+    assert (done.returncode, f"{tmp_path}/Daten für alle\n" in done.stdout) == (0, True), done.stderr
+
+
+def test_a_path_that_cannot_be_encoded_is_named(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(start, "run_here", lambda config, **_: str(config.data).encode())
+    result = mys3d("start", "--data", os.fsdecode(b"/srv/f\xfcr"))
+    assert result.stderr.startswith("mys3d: the path /srv/f\\udcfcr cannot be encoded as UTF-8\n")
 
 
 @pytest.mark.parametrize(("command", "code"), [("status", Exit.NOT_FOUND), ("start", Exit.REFUSED)])

@@ -18,7 +18,14 @@ import trio
 from mys3d.cli.backup.resume import say_paused
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
-from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, machine_state, other_node, start_after_changes
+from mys3d.cli.nodes import (
+    IDENTITY_NAME,
+    is_dev_directory,
+    machine_state,
+    other_node,
+    start_after_changes,
+    start_command,
+)
 from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
 from mys3d.config import NodeConfig
@@ -110,7 +117,8 @@ def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, ye
 
 def _refuse(directory: Path) -> None:
     if rejoining.is_begun(directory):
-        raise Failure(f"{directory} has joined a cluster again", "finish that first: mys3d start", Exit.REFUSED)
+        hint = f"finish that first: {start_command(directory)}"
+        raise Failure(f"{directory} has joined a cluster again", hint, Exit.REFUSED)
     if is_dev_directory(directory):
         raise Failure(f"{directory} holds several nodes", f"name one: {data_words(directory / 'n1')}", Exit.USAGE)
     running = other_node(directory)

@@ -10,12 +10,14 @@ from typing import Final
 import click
 
 from mys3d.cli.calling import confirm_plan
+from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_result
 from mys3d.cli.profiles import refuse_profile
 from mys3d.cli.service import unit
-from mys3d.cli.service.finding import find_node
+from mys3d.cli.service.finding import find_node, likely_directory
 from mys3d.cli.service.host import Host
 from mys3d.cli.service.plan import Plan, plan_for
+from mys3d.cli.suggestions import data_words
 
 _USER: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]{0,30}")
 
@@ -44,6 +46,10 @@ def install(data: str | None, user: str | None, ignore_minio: bool, yes: bool, d
         raise click.BadParameter(f"expected the name of an account, found {user}", param_hint="--user")
     refuse_profile(data)
     host = Host()
+    if not host.has_systemd():
+        command = f"mys3d start --member {data_words(likely_directory(host, data) or 'DIR')}"
+        hint = f"have its own supervisor run `{command}`, with the account, directory and variables of your usual start"
+        raise Failure("this machine does not run systemd, so there is no service to plan", hint, Exit.REFUSED)
     host.check()
     plan = plan_for(host, find_node(host, data), user, uses_minio=not ignore_minio)
     if not as_json:

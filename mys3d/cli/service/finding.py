@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from mys3d.cli.configuration import announce
+from mys3d.cli.configuration import announce, data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.nodes import home_of, machine_state
 from mys3d.cli.output import escape
 from mys3d.cli.run import last_start
 from mys3d.cli.run.last_start import LastStart
@@ -66,6 +67,19 @@ def find_node(host: Host, flag: str | None) -> Started:
         raise Failure(f"{disk} holds no node", hint, Exit.NOT_FOUND)
     hint = "start it once with your usual command, then run this one again; if you set MYS3D_STATE, set it for both"
     raise Failure(f"this machine has no note of how the node in {disk} is started", hint, Exit.NOT_FOUND)
+
+
+def likely_directory(host: Host, flag: str | None) -> Path | None:
+    """Return the data directory that `flag` leads to, or that of the only node here. None: it is not known."""
+    if flag or os.environ.get("MYS3D_DATA"):
+        with suppress(OSError):
+            return home_of(data_directory(flag))
+        return None
+    found: set[str] = set()
+    for state in filter(None, [*_states(host), machine_state()]):
+        with suppress(OSError):  # the notes of other accounts may be closed to this one
+            found |= {note.data for note in existing_nodes(state)}
+    return Path(found.pop()) if len(found) == 1 else None
 
 
 def _note_path(disk: Path, state: Path) -> Path:

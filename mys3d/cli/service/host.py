@@ -38,11 +38,12 @@ class Host:
         self.temporary: Final = [root / path for path in ("tmp", "var/tmp", "dev/shm")]  # the service has its own
         self._root: Final = root
 
+    def has_systemd(self) -> bool:
+        """Source: sd_booted(3)."""
+        return (self._root / "run/systemd/system").is_dir()
+
     def check(self) -> None:
-        """End the command unless it can install a service here. Source: sd_booted(3)."""
-        if not (self._root / "run/systemd/system").is_dir():
-            hint = "have its own supervisor run: mys3d start --member"
-            raise Failure("this machine does not run systemd", hint, Exit.REFUSED)
+        """End the command unless this account can install a service."""
         if os.geteuid() != 0:
             raise Failure("only root can install a service", "run this command with sudo", Exit.DENIED)
 

@@ -34,6 +34,9 @@ class FakeHost(Host):
         self.unit_file.parent.mkdir(parents=True)
         self.minio_file.parent.mkdir()
 
+    def has_systemd(self) -> bool:
+        return True
+
     def check(self) -> None:
         pass
 

@@ -10,9 +10,9 @@ from mys3d.cli.service.host import Account, Host
 
 
 def test_it_needs_systemd_and_root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(Failure, match="does not run systemd"):
-        Host(tmp_path).check()
+    assert not Host(tmp_path).has_systemd()
     (tmp_path / "run/systemd/system").mkdir(parents=True)
+    assert Host(tmp_path).has_systemd()
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Failure, match="only root"):
         Host(tmp_path).check()
