@@ -112,7 +112,8 @@ def settings(data: str | None, as_json: bool, changes: tuple[str, ...]) -> None:
         if unknown := [name for name in changed if name not in CLUSTER_SETTINGS]:
             raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}") from error
         raise
-    echo_result(values, as_json, *(f"{name}={value}" for name, value in values.items()))
+    lines = (f"{name}={value}" for name, value in values.items() if name in changed or not changed)
+    echo_result(values, as_json, *lines)
     for risk in risks_of_writes(changed):
         echo(f"note: {risk}", err=True)
 

@@ -78,12 +78,14 @@ def test_settings_are_shown_and_changed(mys3d: Any, node: Path, monkeypatch: pyt
 
     def answer(_data: Path, method: str, path: str, wanted: object, *_: Any) -> Any:
         asked.append((method, path, wanted))
-        return {"write_quorum": "all", "straggler_ms": 100}
+        return {"write_quorum": "all", "straggler_ms": 100, "survive": 1}
 
     monkeypatch.setattr(admin_client, "ask_any", answer)
     result = mys3d("settings", "write_quorum=all", "straggler_ms=100", "--data", node)
     assert (result.exit_code, result.stdout) == (0, "write_quorum=all\nstraggler_ms=100\n")
     assert asked == [("POST", "/settings", {"write_quorum": "all", "straggler_ms": 100})]
+    assert "survive=1\n" in mys3d("settings", "--data", node).stdout
+    assert '"survive": 1' in mys3d("settings", "straggler_ms=100", "--json", "--data", node).stdout
     assert mys3d("settings", "write_quorum", "--data", node).exit_code == 2
 
 
