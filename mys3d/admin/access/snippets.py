@@ -1,13 +1,16 @@
 """What to paste into clients, so that they use one bucket.
 
 Invariant: a snippet works as it stands, and names the endpoint where the client reads it: nothing is sent to Amazon
-because a setting was overlooked. Each keeps to the reference of its program; tests run them.
+because a setting was overlooked. It makes only requests that the limit of its key allows. Each keeps to the
+reference of its program; tests run them.
 """
 
 import json
 from collections.abc import Callable
 from shlex import quote
 from typing import Final, NamedTuple
+
+from mys3d.model.access import ReadyMade
 
 
 class Access(NamedTuple):
@@ -28,9 +31,14 @@ class Snippet(NamedTuple):
     text: str
 
 
-def snippets_of(access: Access) -> list[Snippet]:
-    """One for each program, in the order in which people look for them."""
-    return [Snippet(program, language, write(access)) for program, (language, write) in _WRITERS.items()]
+def snippets_of(access: Access, limit: ReadyMade | None = None) -> list[Snippet]:
+    """One for each program, in the order in which people look for them. `limit`: that of the key, if it has one."""
+    return [Snippet(program, language, write(access, limit)) for program, (language, write) in _WRITERS.items()]
+
+
+def _examples(limit: ReadyMade | None, upload: str, listing: str) -> str:
+    """Return those of the two examples that a key with this limit may run."""
+    return ("" if limit is ReadyMade.READ_ONLY else upload) + ("" if limit is ReadyMade.WRITE_ONLY else listing)
 
 
 def _variables(access: Access) -> str:
@@ -41,13 +49,18 @@ def _variables(access: Access) -> str:
     )
 
 
-def _aws(access: Access) -> str:
+def _aws(access: Access, limit: ReadyMade | None) -> str:
     """The option, because aws cli reads AWS_ENDPOINT_URL from versions 1.29 and 2.13 on only."""
     aws, place = f"aws --endpoint-url {quote(access.endpoint)}", f"s3://{access.bucket}/"
-    return f"{_variables(access)}echo hello > hello.txt\n{aws} s3 cp hello.txt {place}\n{aws} s3 ls {place}\n"
+    upload = f"echo hello > hello.txt\n{aws} s3 cp hello.txt {place}\n"
+    return _variables(access) + _examples(limit, upload, f"{aws} s3 ls {place}\n")
 
 
-def _boto3(access: Access) -> str:
+def _boto3(access: Access, limit: ReadyMade | None) -> str:
+    bucket = f"Bucket={json.dumps(access.bucket)}"
+    upload = f's3.put_object({bucket}, Key="hello.txt", Body=b"hello")\n'
+    download = f'print(s3.get_object({bucket}, Key="hello.txt")["Body"].read())\n'
+    listing = f'for each in s3.list_objects_v2({bucket}).get("Contents", []):\n    print(each["Key"])\n'
     return f"""\
 import boto3
 
@@ -58,33 +71,38 @@ s3 = boto3.client(
     aws_access_key_id={json.dumps(access.access_key)},
     aws_secret_access_key={json.dumps(access.secret_key)},
 )
-s3.put_object(Bucket={json.dumps(access.bucket)}, Key="hello.txt", Body=b"hello")
-print(s3.get_object(Bucket={json.dumps(access.bucket)}, Key="hello.txt")["Body"].read())
-"""
+{_examples(limit, upload, listing if limit is ReadyMade.READ_ONLY else download)}"""
 
 
-def _rclone(access: Access) -> str:
-    """`no_check_bucket`: it would create the bucket, which the key may not."""
+def _rclone(access: Access, limit: ReadyMade | None) -> str:
+    """`no_check_bucket`: it would create the bucket, which the key may not. `no_head`: it would read each upload."""
+    place = f"{access.bucket}:{access.bucket}"
+    options = "no_check_bucket=true no_head=true" if limit is ReadyMade.WRITE_ONLY else "no_check_bucket=true"
+    examples = _examples(limit, f"echo hello | rclone rcat {place}/hello.txt\n", f"rclone ls {place}\n")
     return f"""\
-rclone config create {access.bucket} s3 provider=Other no_check_bucket=true \\
+rclone config create {access.bucket} s3 provider=Other {options} \\
   endpoint={quote(access.endpoint)} region={quote(access.region)} \\
   access_key_id={quote(access.access_key)} secret_access_key={quote(access.secret_key)}
-echo hello | rclone rcat {access.bucket}:{access.bucket}/hello.txt
-rclone ls {access.bucket}:{access.bucket}
-"""
+{examples}"""
 
 
-def _restic(access: Access) -> str:
-    return f"""\
-{_variables(access)}export RESTIC_REPOSITORY={quote(f"s3:{access.endpoint}/{access.bucket}")}
+def _restic(access: Access, limit: ReadyMade | None) -> str:
+    if limit is ReadyMade.WRITE_ONLY:
+        return "# restic has to read its repository, which this key may not. It needs a key that reads and writes.\n"
+    backup = """\
 restic init      # asks for a new password: without it no one can read the backups
 restic backup .
-restic snapshots
 """
+    listing = "restic snapshots --no-lock\n" if limit is ReadyMade.READ_ONLY else "restic snapshots\n"
+    return f"""\
+{_variables(access)}export RESTIC_REPOSITORY={quote(f"s3:{access.endpoint}/{access.bucket}")}
+{_examples(limit, backup, listing)}"""
 
 
-def _terraform(access: Access) -> str:
+def _terraform(access: Access, limit: ReadyMade | None) -> str:
     """Its state in the bucket, locked by an object beside it: from Terraform 1.10 on."""
+    if limit is ReadyMade.WRITE_ONLY:
+        return "# Terraform has to read its state, which this key may not. It needs a key that reads and writes.\n"
     return f"""\
 {_variables(access)}cat > backend.tf <<'END'
 terraform {{
@@ -94,7 +112,7 @@ terraform {{
     region         = {json.dumps(access.region)}
     endpoints      = {{ s3 = {json.dumps(access.endpoint)} }}
     use_path_style = true
-    use_lockfile   = true
+    use_lockfile   = {json.dumps(limit is not ReadyMade.READ_ONLY)}
 
     skip_credentials_validation = true
     skip_metadata_api_check     = true
@@ -107,17 +125,15 @@ terraform init
 """
 
 
-def _mc(access: Access) -> str:
+def _mc(access: Access, limit: ReadyMade | None) -> str:
     words = map(quote, (access.endpoint, access.access_key, access.secret_key))
     name = access.bucket.replace(".", "-")  # an alias has no dots
-    return f"""\
-mc alias set {name} {" ".join(words)}
-echo hello | mc pipe {name}/{access.bucket}/hello.txt
-mc ls {name}/{access.bucket}
-"""
+    place = f"{name}/{access.bucket}"
+    examples = _examples(limit, f"echo hello | mc pipe {place}/hello.txt\n", f"mc ls {place}\n")
+    return f"mc alias set {name} {' '.join(words)}\n{examples}"
 
 
-_WRITERS: Final[dict[str, tuple[str, Callable[[Access], str]]]] = {
+_WRITERS: Final[dict[str, tuple[str, Callable[[Access, ReadyMade | None], str]]]] = {
     "aws": ("shell", _aws),
     "rclone": ("shell", _rclone),
     "boto3": ("python", _boto3),

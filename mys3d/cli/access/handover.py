@@ -60,7 +60,8 @@ def handover(
     limit = None if only is None else ReadyMade(only)
     made = call(access, calls.HandOver(bucket, user, limit, expires_seconds=seconds))
     granted = Access(place, made.region, made.bucket, made.access_key, made.secret_key)
-    snippets = {each.program: each.text for each in snippets_of(granted)}
+    # The JSON keeps the texts of 0.13, whose examples do not depend on the limit.
+    snippets = {each.program: each.text for each in snippets_of(granted, None if as_json else limit)}
     if as_json:
         echo(json_of(msgspec.structs.asdict(made) | {"endpoint": place, "snippets": snippets}))
     elif program is not None:

@@ -74,7 +74,7 @@ async def hand_over(visit: Visit) -> Response:
         user=user,
         allows=permissions.describe(visit, granted),
         expires_at=made.expires_at,
-        programs=programs_for(access),
+        programs=programs_for(access, level),
     )
 
 

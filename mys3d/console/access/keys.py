@@ -20,6 +20,7 @@ from mys3d.console.access.users import KeyCard, asked, bucket_names, drawn_user,
 from mys3d.console.frame.forms import FieldError
 from mys3d.console.frame.visit import Visit, page
 from mys3d.errors import S3Error
+from mys3d.model.access import ReadyMade
 from mys3d.policy.work import Budget
 
 TITLES: Final = {"aws": "aws cli", "boto3": "Python (boto3)", "terraform": "Terraform"}
@@ -87,13 +88,13 @@ async def create_key(visit: Visit) -> Response:
     made = await _ask(visit, wanted)
     bucket = buckets[0] if buckets else _EXAMPLE_BUCKET
     access = Access(visit.s3_origin, visit.parts.services.region, bucket, made.access_key, made.secret_key)
-    card = KeyCard(made, access.region, programs_for(access), "" if buckets else bucket)
+    card = KeyCard(made, access.region, programs_for(access, level), "" if buckets else bucket)
     return await (_drawn_own(visit, card) if is_own else drawn_user(visit, user, card))
 
 
-def programs_for(access: Access) -> list[tuple[str, str]]:
+def programs_for(access: Access, limit: ReadyMade | None) -> list[tuple[str, str]]:
     """The title of each client, and what to paste into it."""
-    return [(TITLES.get(each.program, each.program), each.text) for each in snippets_of(access)]
+    return [(TITLES.get(each.program, each.program), each.text) for each in snippets_of(access, limit)]
 
 
 def expiry_in(visit: Visit) -> int:

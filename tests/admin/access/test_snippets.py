@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from mys3d.admin.access.snippets import PROGRAMS, Access, snippets_of
+from mys3d.model.access import ReadyMade
 
 ODD = Access("https://s3.example.org", "eu-west-3", "my.texts", "KEY", "it's $HOME \"\\")
 
@@ -13,6 +14,18 @@ ODD = Access("https://s3.example.org", "eu-west-3", "my.texts", "KEY", "it's $HO
 def test_a_snippet_names_the_endpoint_and_the_bucket(program: str) -> None:
     (found,) = [each for each in snippets_of(ODD) if each.program == program]
     assert ODD.endpoint in found.text and ODD.bucket in found.text
+
+
+def test_programs_that_have_to_read_get_an_explanation_for_a_key_that_only_writes() -> None:
+    found = {each.program: each.text for each in snippets_of(ODD, ReadyMade.WRITE_ONLY)}
+    for program in ("restic", "terraform"):
+        (line,) = found[program].splitlines()
+        assert line.startswith("# ") and "needs a key that reads and writes" in line
+
+
+def test_terraform_does_not_lock_with_a_key_that_only_reads() -> None:
+    found = {each.program: each.text for each in snippets_of(ODD, ReadyMade.READ_ONLY)}
+    assert "use_lockfile   = false" in found["terraform"]
 
 
 def test_odd_characters_of_a_secret_arrive_as_they_are() -> None:
