@@ -82,13 +82,11 @@ def test_a_bucket_is_restored_from_a_snapshot_and_that_is_undone(person: Person)
     person.sees("junk")
     person.check_accessibility()
     person.press("Start the restore")
-    person.sees("1 object is deleted. 1 object is overwritten.")
-    person.press("Restore")
     person.sees("Finished")
     person.check_accessibility()
     assert contents(person, "ledger") == {"sums": b"right"}
 
-    for words in ("Undo the restore", "Show the plan", "Start the restore", "Restore"):
+    for words in ("Undo the restore", "Show the plan", "Start the restore"):
         person.press(words)
     person.sees("Finished")
     assert contents(person, "ledger") == {"sums": b"wrong", "junk": b""}
@@ -151,8 +149,6 @@ def test_another_store_is_imported(person: Person, other: DevCluster) -> None:
     person.press("Continue")
     person.sees("Comes along")
     person.check_accessibility()
-    person.press("Start the import")
-    person.sees("This copies 1 version (6 bytes).")
     person.press("Start the import")
     person.sees("The comparison found no differences.")
     person.check_accessibility()

@@ -88,6 +88,7 @@ def test_a_folder_arrives_while_a_node_is_dead(
         person.until(lambda count=count: arrived(person) >= count or complete in state(person), f"{count} files arrive")
     person.until(lambda: complete in state(person), "all files have arrived")
     person.until(lambda: "trip/" in person.find("#objects").text, "the list shows the folder")
+    assert person.find("#uploads-list").size["height"] < 120, "finished uploads leave the screen to the objects"
     listed = person.cluster.client().list_objects_v2(Bucket=bucket)["Contents"]
     assert {each["Key"]: each["ETag"].strip('"') for each in listed} == {
         f"2026/{name}": hashlib.md5(data).hexdigest() for name, data in files.items()

@@ -1,6 +1,6 @@
 """Restore a bucket from a snapshot: options, plan, progress.
 
-Nothing begins before its plan was shown and confirmed. The plan is made a part with each request. The restore runs in
+Nothing begins before its plan was shown. The plan is made a part with each request. The restore runs in
 the cluster, so its page can be closed.
 """
 
@@ -54,25 +54,12 @@ async def plan(visit: Visit) -> Response:
 async def begin(visit: Visit) -> Response:
     """The form repeats the figures of the plan, and the name of the undo snapshot, which makes it safe to repeat."""
     given = visit.given
-    recreated, replaced, deleted = (int(given[action]) for action in ("recreate", "replace", "delete"))
-    effects = [
-        visit.tn(deleted, "{count} object is deleted.", "{count} objects are deleted.") if deleted else "",
-        visit.tn(replaced, "{count} object is overwritten.", "{count} objects are overwritten.") if replaced else "",
-        visit.tn(recreated, "{count} object comes back.", "{count} objects come back.") if recreated else "",
-    ]
-    visit.confirm(
-        visit.t("Restore {bucket} from {snapshot}?", bucket=given["name"], snapshot=given["snapshot"]),
-        " ".join(filter(None, effects)),
-        visit.t("The present state is kept as the snapshot {name}, so you can undo this.", name=given["undo_snapshot"]),
-        button=visit.t("Restore"),
-        is_dangerous=bool(replaced or deleted),
-    )
     request = replace(
         _request(visit),
         dry_run=False,
         snapshot_id=int(given["snapshot_id"]),
         undo_snapshot=given["undo_snapshot"],
-        planned_count=recreated + replaced + deleted,
+        planned_count=sum(int(given[action]) for action in ("recreate", "replace", "delete")),
     )
     try:
         status = await visit.visitor.ask(request)

@@ -176,9 +176,12 @@
     };
     const isBusy = items.some(isMoving);
     find("-list").hidden = !items.length;
-    find("-total").hidden = !counted.length;
     find("-total").value = size ? sent / size : done / (counted.length || 1);
     const hasMore = isBusy || counted.some((item) => item.state === "paused");
+    // At the end the uploaded files are in the list of objects, so only those that need attention keep their rows.
+    find("-list").classList.toggle("ended", !hasMore);
+    find("-rows").hidden = items.every(isOver);
+    find("-total").hidden = !hasMore;
     const end = fill(failed ? words.endFailed : words.end, values);
     find("-state").textContent = !counted.length ? "" : hasMore ? fill(words.sum, values) + paceOf(null) : end;
     show("pause", isBusy);

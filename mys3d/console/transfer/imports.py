@@ -72,20 +72,13 @@ async def confirm(visit: Visit) -> Response:
     job, ignores_space = await _shown_job(visit), "ignore_space" in visit.given
     if job.space is not None and not job.space.fits and not ignores_space:
         raise FieldError("ignore_space", visit.t("The import does not fit. Add disks, or choose fewer buckets."))
-    count, deleted = job.plan.copied_versions, job.plan.deleted_versions
-    size = drawing.size(job.plan.copied_bytes, visit.language)
-    loss = visit.tn(
-        deleted,
-        "This deletes {count} imported version that the source no longer has.",
-        "This deletes {count} imported versions that the source no longer has.",
-    )
-    effects = [
-        loss if deleted else "",
-        visit.tn(count, "This copies {count} version ({size}).", "This copies {count} versions ({size}).", size=size),
-        visit.t("The settings, users and permissions in the plan take effect here. The source is not changed."),
-    ]
-    title = visit.t("Import from {source}?", source=job.address)
-    visit.confirm(title, *filter(None, effects), button=visit.t("Start the import"), is_dangerous=deleted > 0)
+    if deleted := job.plan.deleted_versions:  # otherwise the plan has said all, and nothing is lost
+        loss = visit.tn(
+            deleted,
+            "This deletes {count} imported version that the source no longer has.",
+            "This deletes {count} imported versions that the source no longer has.",
+        )
+        visit.confirm(visit.t("Import from {source}?", source=job.address), loss, button=visit.t("Start the import"))
     await visit.visitor.ask(calls.ConfirmImport(job.id, ignores_space))
     return visit.go("imports")
 

@@ -61,12 +61,14 @@ async def test_a_bucket_is_one_page_with_its_access_size_and_quota_on_top(root: 
     await visitor.s3("PUT", "pictures", "a", body=bytes(1500))
     await visitor.ask(calls.SetQuota("pictures", bytes_max=10**9))
     head = "Buckets pictures Private 1 object 1.5 KB Quota: 1.5 KB of 1.0 GB Help"
-    tabs = "Objects Snapshots Trash Settings Access Data protection Lifecycle Events Replication Advanced"
+    tabs = "Objects Snapshots Trash Settings"
+    settings = "General Access Data protection Lifecycle Events Replication Advanced"
     names = ("access", "protection", "lifecycle", "events", "replication", "advanced")
     named = ("snapshots", "trash", "bucket", *(f"bucket-{name}" for name in names))
     for address in ("objects?bucket=pictures", *(f"{page}?name=pictures" for page in named)):
         page = await root.get(address)
         assert f"{head} {tabs}" in page.text, address
+        assert (f"{tabs} {settings}" in page.text) == address.startswith("bucket"), address
         assert f'<a href="{address}" aria-current="page">' in page.html, address
     assert (await root.get("objects?bucket=pictures")).text.partition("Sign out")[2].count("pictures") == 1
 

@@ -44,7 +44,7 @@ async def work(visitor: Any) -> None:
 
 async def begin(root: Any, **options: str) -> None:
     plan = await root.post("plan-restore", **MONDAY, **options)
-    begun = await root.post("begin-restore", **plan.hidden("begin-restore"), confirmed="yes")
+    begun = await root.post("begin-restore", **plan.hidden("begin-restore"))
     assert begun.to == "restore-status?name=pictures", begun.text
 
 
@@ -54,10 +54,10 @@ async def test_a_restore_is_planned_confirmed_and_followed(root: Any, changed: A
     plan = await root.post("plan-restore", **MONDAY, delete_new="on")
     assert "Bring back 1 3 bytes a/deleted Overwrite 1 3 bytes b/overwritten Delete 1 5 bytes c/added" in plan.text
     form = plan.hidden("begin-restore")
-    assert "1 object is deleted. 1 object is overwritten." in (await root.post("begin-restore", **form)).text
+    assert 'class="primary danger"' in plan.html
     assert "Show the restore" not in (await root.get("snapshots?name=pictures")).text
     for _ in range(2):  # a repeated form begins no second restore
-        assert (await root.post("begin-restore", **form, confirmed="yes")).status == 303
+        assert (await root.post("begin-restore", **form)).status == 303
     assert "0 of 3 objects" in (await root.get("restore-status?name=pictures")).text
     assert "Show the restore" in (await root.get("snapshots?name=pictures")).text
     assert "A restore uses" in (await root.post("delete-snapshot", **MONDAY, id="0", confirmed="yes")).text
@@ -118,7 +118,7 @@ async def test_a_restore_continues_without_what_its_visitor_may_not_change(root:
     assert "monday" in (await root.get("restore-snapshot?name=pictures&snapshot=monday")).text
     assert "s3:DeleteObject" in (await root.post("plan-restore", **MONDAY, delete_new="on")).text
     del form["console-token"]
-    await root.post("begin-restore", **form, confirmed="yes")
+    await root.post("begin-restore", **form)
     await work(changed)
     status = await root.get("restore-status?name=pictures")
     assert "c/added cannot be restored" in status.text
@@ -133,7 +133,7 @@ async def test_a_key_with_a_line_break_is_not_taken_for_another(root: Any, chang
     form = (await root.get("restore-snapshot?name=pictures&key=c/add%0Ded")).hidden("plan-restore")
     typed = {"snapshot": "monday", "scope": "key", "key": "c/added", "delete_new": "on"}  # as a browser sends it
     planned = (await root.post("plan-restore", **form | typed)).hidden("begin-restore")
-    await root.post("begin-restore", **planned | {"key": "c/add\ned"}, confirmed="yes")
+    await root.post("begin-restore", **planned | {"key": "c/add\ned"})
     await work(changed)
     assert await keys(changed) == ["b/overwritten", "c/added", "same"]
 

@@ -49,10 +49,10 @@ async def test_an_import_is_planned_confirmed_and_finished(root: Any, visitor: A
     assert "To copy 4 bytes 1 version" in plan.text
     assert "Comes along" in plan.text
     form = plan.hidden("confirm-import")
-    assert "This copies 1 version (4 bytes)" in (await root.post("confirm-import", **form)).text
+    assert "The settings, users and permissions in the plan take effect here" in plan.text
     assert (await root.post("confirm-import", id=int(form["id"]) + 1, confirmed="yes")).status == 409
     assert (await visitor.ask(calls.ShowImport())).job.phase is Phase.PLANNED
-    await root.post("confirm-import", **form, confirmed="yes")
+    await root.post("confirm-import", **form)
     assert "Copied: 0 of 1 version" in (await root.get("imports")).text
     assert (await root.post("cancel-import", **form)).is_question
     await importing.look()
@@ -87,9 +87,23 @@ async def test_a_plan_that_does_not_fit_needs_a_tick_or_is_discarded(
     await importing.look()
     form = (await root.get("imports")).hidden("confirm-import")
     assert (await root.post("confirm-import", **form, confirmed="yes")).field == "ignore_space"
-    assert (await root.post("confirm-import", **form, ignore_space="on")).is_question
     await root.post("cancel-import", **form)
     assert "Nothing was copied" in (await root.get("imports")).text
+    await root.post("begin-import", **STORE)
+    await importing.look()
+    await root.post("confirm-import", **(await root.get("imports")).hidden("confirm-import"), ignore_space="on")
+    assert "Copied: 0 of 1 version" in (await root.get("imports")).text
+
+
+@pytest.mark.slow
+async def test_only_a_plan_that_deletes_is_followed_by_a_question(root: Any, old: Old, importing: Importing) -> None:
+    for deletes in (False, True):
+        await root.post("begin-import", **STORE)
+        await importing.look()
+        answer = await root.post("confirm-import", **(await root.get("imports")).hidden("confirm-import"))
+        assert (answer.is_question, "This deletes 1 imported version" in answer.text) == (deletes, deletes)
+        await importing.look()
+        old.keys.clear()
 
 
 @pytest.mark.slow
