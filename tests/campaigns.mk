@@ -317,7 +317,7 @@ minio-habits: setup ## Compare mys3d server with a real MinIO: regions, STS, enc
 	@$(campaign) tests/outside/test_minio_habits.py tests/outside/test_minio_extensions.py $(ARGS)
 
 minio-setup: setup ## Import users and bucket settings of a real MinIO, and compare the permissions
-	@$(campaign) tests/outside/test_minio_setup.py $(ARGS)
+	@$(campaign) tests/outside/test_minio_setup.py tests/outside/test_minio_access.py $(ARGS)
 
 minio-policies: setup ## Compare the decisions of 2,000 random policies with those of a real MinIO
 	@$(campaign) tests/outside/test_minio_policies.py $(ARGS)

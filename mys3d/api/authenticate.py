@@ -165,17 +165,19 @@ def _verify_key(
     if credential.expires_at is not None and credential.expires_at <= now:
         expired = Message("keys.refused-as-expired", time=dates.iso_date(credential.expires_at))
         raise S3Error("InvalidAccessKeyId", expired, AWSAccessKeyId=access_key)
-    if credential.is_disabled:
+    view = services.ports.registry.view()
+    if queries.is_key_refused(view, credential):
         raise S3Error("InvalidAccessKeyId", Message("keys.refused-as-disabled"), AWSAccessKeyId=access_key)
     services.key_uses.note(credential, now)
-    caller = principal_of(services.ports.registry.view(), credential)
+    caller = principal_of(view, credential)
     return replace(caller, has_former_secret=is_former, verified_at=now)
 
 
 def confirm_at_commit(services: Services, caller: Principal) -> bool:
     """Have the commands of this request confirm the caller's secret. False: the caller needs a read barrier instead.
 
-    Only root's own access key qualifies: nothing but a new secret can take its permissions. Raises Unavailable.
+    Only root's own access key qualifies: nothing but its replacement or `root_access` can take its permissions.
+    Raises Unavailable.
     """
     if not caller.is_root or caller.via is not None or not caller.sealed:
         return False
@@ -183,7 +185,10 @@ def confirm_at_commit(services: Services, caller: Principal) -> bool:
     secret = vault.accepted(name, caller.sealed, caller.verified_at)[-1 if caller.has_former_secret else 0]
 
     def verify_again() -> None:
-        key = queries.credential(services.ports.registry.view(), name)
+        view = services.ports.registry.view()
+        key = queries.credential(view, name)
+        if key is not None and queries.is_key_refused(view, key):
+            raise Unavailable(Message("minio_access.key-refused-meanwhile", access_key=name))
         if key is None or secret not in vault.accepted(name, key.sealed_secret, caller.verified_at):
             raise Unavailable(Message("requests.secret-replaced", access_key=name))
 

@@ -37,6 +37,7 @@ _CHECKSUMS: Final = b"checksums"
 _NONCE: Final = bytes(NONCE_BYTES)  # each key that wraps is made for one data key
 _NUMBER_BYTES: Final = 4  # of the version of a key in the ring, before what it wraps
 _OUTSIDE: Final = bytes(_NUMBER_BYTES)  # in place of that number: an `_Outside` follows
+_WITH_MINIO_SECRET: Final = 1 << 31  # added to that number: the key of MINIO_KMS_SECRET_KEY is needed as well
 
 
 class _Outside(msgspec.Struct, frozen=True, array_like=True):
@@ -55,6 +56,9 @@ class HasKeys(HasRegistry, Protocol):
 
     @property
     def key_server(self) -> KeyServer | None: ...
+
+    @property
+    def minio_kms_secret(self) -> bytes: ...
 
 
 class KeyRefused(Unavailable):
@@ -157,14 +161,23 @@ def needs_key_ring(sealing: Sealing) -> bool:
     return sealing.method != Method.CUSTOMER and _outside(sealing) is None
 
 
+def needs_minio_secret(sealing: Sealing) -> bool:
+    """True if the data key opens only with the key of MINIO_KMS_SECRET_KEY, besides that of the ring."""
+    return sealing.method != Method.CUSTOMER and _number(sealing) >= _WITH_MINIO_SECRET
+
+
 async def _wrap(ports: ObjectPorts, vault: Vault, wanted: Sealing, key: bytes) -> Sealing:
     if ports.key_server is not None:
         by = await ports.key_server.wrapping_key(name_of(wanted))
         outside = _Outside(by.name, by.wrapped, _wrapped(ports, by.secret, key, wanted.context))
         return replace(wanted, data_key=_OUTSIDE + msgspec.msgpack.encode(outside))
     found = await _newest(ports, vault, name_of(wanted))
-    wrapped = _wrapped(ports, secret_of(vault, found), key, wanted.context)
-    return replace(wanted, data_key=found.number.to_bytes(_NUMBER_BYTES, "big") + wrapped)
+    secret, number = secret_of(vault, found), found.number
+    if ports.minio_kms_secret and queries.settings(ports.registry.view()).has_minio_access:
+        secret, number = blake3(ports.minio_kms_secret, key=secret).digest(), number + _WITH_MINIO_SECRET
+    return replace(
+        wanted, data_key=number.to_bytes(_NUMBER_BYTES, "big") + _wrapped(ports, secret, key, wanted.context)
+    )
 
 
 async def _newest(ports: ObjectPorts, vault: Vault, name: str) -> EncryptionKey:
@@ -181,10 +194,13 @@ async def _newest(ports: ObjectPorts, vault: Vault, name: str) -> EncryptionKey:
 async def _unwrap(ports: HasKeys, vault: Vault, sealing: Sealing) -> bytes:
     name, outside = name_of(sealing), _outside(sealing)
     if outside is None:
-        found = queries.encryption_key(ports.registry.view(), name, _number(sealing))
+        number = _number(sealing) % _WITH_MINIO_SECRET
+        found = queries.encryption_key(ports.registry.view(), name, number)
         if found is None:
-            raise Unavailable(Message("kms.version-missing", number=_number(sealing), name=name))
+            raise Unavailable(Message("kms.version-missing", number=number, name=name))
         by, wrapped = secret_of(vault, found), sealing.data_key[_NUMBER_BYTES:]
+        if needs_minio_secret(sealing):
+            by = blake3(ports.minio_kms_secret, key=by).digest()
     elif ports.key_server is None:
         raise Unavailable(Message("kms.no-server", name=outside.name))
     else:
@@ -192,6 +208,8 @@ async def _unwrap(ports: HasKeys, vault: Vault, sealing: Sealing) -> bytes:
     try:
         return _unwrapped(by, wrapped, sealing.context)
     except InvalidTag as error:
+        if needs_minio_secret(sealing):
+            raise KeyRefused(Message("minio_access.needs-kms-secret")) from error
         raise Unavailable(Message("kms.wrong-key", name=name)) from error
 
 

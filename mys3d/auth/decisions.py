@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.auth.identities import identified_briefly, identifying
 from mys3d.model.access import ROOT_ACCOUNT, account_number, scoped
+from mys3d.model.acl import Acl, private_to
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import UserId
 from mys3d.policy.decide import ANONYMOUS, Attached, Resource, Verdict, decide, deciding, is_abroad
@@ -22,7 +23,7 @@ from mys3d.policy.language import EVERYONE, Policy
 from mys3d.policy.stored import Kind, stored
 from mys3d.policy.work import Budget, Steps
 from mys3d.ports import ObjectPorts
-from mys3d.registry import users
+from mys3d.registry import cluster, users
 from mys3d.registry.documents import POLICY
 from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
@@ -40,6 +41,14 @@ def policy_of(reader: Reader, bucket: Bucket) -> Policy | None:
     return None if found is None else stored(found.text, Kind.BUCKET, is_strict=found.is_strict)
 
 
+def with_effective_acls(reader: Reader, resource: Resource) -> Resource:
+    """With `minio_access`, drop what the ACLs of an object and its bucket grant to others than their owners."""
+    bucket, acl = resource.bucket, resource.acl
+    if bucket is None or (acl is None and bucket.grants is None) or not cluster.settings(reader).has_minio_access:
+        return resource
+    return replace(resource, bucket=replace(bucket, grants=None), acl=acl and Acl(acl.owner, private_to(acl.owner)))
+
+
 async def decide_now(
     ports: ObjectPorts,
     caller: Principal,
@@ -53,6 +62,7 @@ async def decide_now(
     Other tasks may run meanwhile. Raises S3Error AccessDenied when the budget is exhausted; Unavailable.
     """
     view, bucket = ports.registry.view(), resource.bucket
+    resource = with_effective_acls(view, resource)
     known = identified_briefly(view, caller)
     policy = None if bucket is None else policy_of(view, bucket)
     if known is not None and known.identity is None and policy is None:
@@ -78,6 +88,7 @@ def decide_at_once(
 ) -> Verdict:
     """The same for a page that only shows what its visitor may do, and cannot wait. So its budget is small."""
     view, bucket = ports.registry.view(), resource.bucket
+    resource = with_effective_acls(view, resource)
     known = identified_briefly(view, caller)
     policy = None if bucket is None else policy_of(view, bucket)
     if known is not None and known.identity is None and policy is None:

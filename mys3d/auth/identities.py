@@ -38,8 +38,7 @@ _ROW_CHARS: Final = 512
 def principal_of(reader: Reader, credential: Credential) -> Principal:
     """Whom an access key stands for: a user, and the account that it acts in."""
     if credential.is_root:
-        root = UserId(credential.access_key)
-        return Principal(credential.access_key, root, is_root=True, sealed=credential.sealed_secret)
+        return Principal(credential.access_key, credential.root_id, is_root=True, sealed=credential.sealed_secret)
     return acting_as(reader, UserId(credential.user), credential)
 
 
@@ -160,6 +159,8 @@ def check_credential(reader: Reader, principal: Principal) -> None:
         raise Unavailable(Message("keys.secret-replaced", access_key=name))
     if credential.expires_at is not None and credential.expires_at <= principal.verified_at:
         raise Unavailable(Message("keys.expired-meanwhile", access_key=name))
+    if credential.is_root and queries.is_key_refused(reader, credential):  # no policy limits root
+        raise Unavailable(Message("minio_access.key-refused-meanwhile", access_key=name))
 
 
 def _identified(lookup: _Lookup, principal: Principal, rights: Rights | None) -> Principal:
@@ -229,7 +230,7 @@ def _limits_of_key(reader: Reader, principal: Principal) -> Iterator[tuple[Origi
     if not key or principal.session:  # whoever assumed a role has its rights, and left its own behind
         return
     credential = queries.credential(reader, key)
-    if credential is None or credential.is_disabled:
+    if credential is None or queries.is_key_refused(reader, credential):
         yield Origin("origin.deleted-key" if credential is None else "origin.disabled-key"), _NOTHING
     elif credential.policy:
         yield _KEY_POLICY, stored(credential.policy)

@@ -97,7 +97,7 @@ def principal_of(access_key: AccessKey, session: Session) -> Principal:
 def end_of(reader: Reader, session: Session) -> Origin | None:
     """What ended a session before its time. None: nothing has."""
     credential = queries.credential(reader, session.key) if session.key else None
-    if session.key and (credential is None or credential.is_disabled):
+    if session.key and (credential is None or queries.is_key_refused(reader, credential)):
         return Origin(
             "origin.deleted-session-key" if credential is None else "origin.disabled-session-key", session.key
         )
@@ -144,7 +144,7 @@ def is_valid(reader: Reader, vault: Vault, caller: Principal, now: Instant) -> b
     if not caller.access_key:
         return True
     key = queries.credential(reader, caller.access_key)
-    if key is None or key.is_disabled or (key.expires_at is not None and key.expires_at <= now):
+    if key is None or queries.is_key_refused(reader, key) or (key.expires_at is not None and key.expires_at <= now):
         return False
     return not caller.has_former_secret or len(vault.accepted(key.access_key, key.sealed_secret, now)) > 1
 

@@ -283,8 +283,8 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
     root_access: Annotated[
         RootAccess,
         About(
-            "`off`: root's access key, its sessions and its service accounts are refused. Commands on the machine of "
-            "a node still work. With `minio_access`, MINIO_API_ROOT_ACCESS sets it"
+            "`off`: root's access key, its sessions and its service accounts are refused. `mys3d settings` on the "
+            "machine of a node still works. With `minio_access`, MINIO_API_ROOT_ACCESS sets it"
         ),
     ] = RootAccess.ON
     minio_habits: Annotated[

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS, fault_of
-from mys3d.config.minio_access import ACCESS_VARIABLES
+from mys3d.config.minio_access import ACCESS_VARIABLES, ROOT_ACCESS
 from mys3d.config.minio_server import Read, Reading, Texts, console_address, is_on, options, s3_address, volumes
 from mys3d.config.record import Problem, Webhook
 from mys3d.config.sources import DOTENV_NAME
@@ -180,7 +180,6 @@ REASONS: Final = (
     ("MINIO_CACHE_", Message("config.minio-cache")),
     ("MINIO_ETCD_", Message("config.minio-etcd")),
     ("MINIO_PROMETHEUS_", Message("config.minio-prometheus")),
-    ("MINIO_API_ROOT_ACCESS", Message("config.minio-api-root-access")),
     ("MINIO_API_", Message("config.minio-api")),
     ("MINIO_SCANNER_", Message("config.minio-scanner")),
     ("MINIO_HEAL_", Message("config.minio-heal")),
@@ -274,6 +273,8 @@ def _add_secrets(named: dict[str, tuple[str, str]], read_file: Callable[[Path], 
 def _note_restrictions(named: dict[str, tuple[str, str]], found: Found) -> None:
     """Keep what a cluster with `minio_access` follows."""
     found.restrictions = {name: named[name][0] for name in ACCESS_VARIABLES if name in named}
+    if named.pop(ROOT_ACCESS, None):
+        found.remarks.append(str(Message("config.minio-api-root-access")))
     text, where = named.get(_KMS_SECRET, ("", ""))
     if KEY_IN_BASE64.fullmatch(secret := text.partition(":")[2]):
         found.texts["minio_kms_secret"] = (secret, where)

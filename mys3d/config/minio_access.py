@@ -9,11 +9,12 @@ from collections.abc import Mapping
 from typing import Final
 
 from mys3d import limits
+from mys3d.config.minio_server import is_on
 from mys3d.messages import Message
 
 ROOT_ACCESS: Final = "MINIO_API_ROOT_ACCESS"
 CORS_ORIGINS: Final = "MINIO_API_CORS_ALLOW_ORIGIN"
-BROWSER: Final = "MINIO_BROWSER"
+_BROWSER: Final = "MINIO_BROWSER"
 LDAP_ENABLE: Final = "MINIO_IDENTITY_LDAP_ENABLE"
 LDAP_SERVER: Final = "MINIO_IDENTITY_LDAP_SERVER_ADDR"
 _PLUGIN: Final = Message("minio_access.plugin-decides")
@@ -30,14 +31,21 @@ _DURATIONS: Final = {
     "MINIO_STS_DURATION": limits.own_session_seconds_max,
     "MINIO_BROWSER_SESSION_DURATION": limits.console_session_seconds,
 }
-ACCESS_VARIABLES: Final = (ROOT_ACCESS, CORS_ORIGINS, BROWSER, LDAP_ENABLE, *SERVERS, *_DURATIONS)
+ACCESS_VARIABLES: Final = (ROOT_ACCESS, CORS_ORIGINS, _BROWSER, LDAP_ENABLE, *SERVERS, *_DURATIONS)
 
 _DURATION: Final = re.compile(r"(?:([0-9]{1,9})h)?(?:([0-9]{1,9})m)?(?:([0-9]{1,9})s)?")
 
 
 def is_off(text: str) -> bool:
     """True for a switch that is set to anything but one of MinIO's words for on."""
-    return text.lower() not in ("", "on", "true", "t", "1", "enabled")
+    try:
+        return bool(text) and not is_on(text)
+    except ValueError:
+        return True
+
+
+def is_browser_off(variables: Mapping[str, str]) -> bool:
+    return is_off(variables.get(_BROWSER, ""))
 
 
 def servers_in_use(variables: Mapping[str, str]) -> list[str]:

@@ -9,6 +9,8 @@ from quart import Blueprint, Response
 
 from mys3d.console.frame.parts import Parts
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
+from mys3d.registry import queries
 from mys3d.runtime.software import installation
 from mys3d.web.metrics import refusal
 
@@ -19,6 +21,8 @@ def console_routes(parts: Parts) -> Blueprint:
 
     @routes.before_request
     async def load_pages() -> Response | None:
+        if parts.is_minio_browser_off and queries.settings(parts.services.ports.registry.view()).has_minio_access:
+            return refusal(HTTPStatus.FORBIDDEN, str(Message("minio_access.console-off")))
         try:
             await installation().load("mys3d.console.pages")
         except Unavailable as error:

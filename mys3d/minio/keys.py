@@ -227,7 +227,7 @@ async def _owner(desk: Desk, name: str, right: str, *, is_made: bool = True) -> 
     `name`: empty: the caller. `is_made`: make the user that has root's keys if there is none.
     """
     caller = desk.call.caller
-    if caller.is_root and name in ("", caller.user):
+    if caller.is_root and name in ("", caller.user, caller.access_key):
         await desk.check_own(right)  # its secret may have been replaced meanwhile
         return await _roots(desk, is_made=is_made)
     if caller.session:

@@ -32,6 +32,12 @@ class Credential(msgspec.Struct, frozen=True, array_like=True):
     is_disabled: bool = False  # refused until someone switches it on again
     title: str = ""  # what its user calls it
     description: str = ""
+    stands_for: str = ""  # of a later key of root: root's first access key
+
+    @property
+    def root_id(self) -> UserId:
+        """Of a key of root: the id under which root owns things."""
+        return UserId(self.stands_for or self.access_key)
 
 
 class User(msgspec.Struct, frozen=True, array_like=True):

@@ -31,6 +31,7 @@ from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
 from mys3d.node.identity import founding
 from mys3d.node.identity.acquaintances import Acquaintances
+from mys3d.node.minio_access import follow_variables
 from mys3d.peers.identity import Identity
 from mys3d.placement.copies import default_survive
 from mys3d.ports import Ports
@@ -78,6 +79,7 @@ async def become_ready(
         await ensure_bucket(ports, parse_bucket_name(config.bucket), AccessKey(config.access_key))
     name = await introduce(ports, config, identity)
     await consensus.flush()  # older software looks there, before it replays anything, whether it may start
+    await until_settled(partial(follow_variables, config, ports, keys.vault))
     await compare_root_key(config, ports, keys.vault)
     initial = msgspec.structs.replace(settings_of(config), **dict.fromkeys(config.enforced_settings))
     for difference in settings_that_differ(ports, initial):
@@ -137,7 +139,9 @@ async def first_start(ports: Ports, keys: Keychain, plan: FirstStart) -> None:
 def is_other_root_key(ports: Ports, vault: Vault, access_key: AccessKey, secret: str) -> bool:
     """True when a key is not root's in this cluster, or has another secret there."""
     found = queries.credential(ports.registry.view(), access_key)
-    return found is None or not found.is_root or vault.open(access_key, found.sealed_secret) != secret
+    if found is None or not found.is_root or found.is_disabled:
+        return True
+    return vault.open(access_key, found.sealed_secret) != secret
 
 
 async def ensure_bucket(ports: Ports, name: BucketName, owner: AccessKey) -> None:
@@ -226,7 +230,8 @@ async def _initialise(ports: Ports, plan: FirstStart) -> None:
 async def _create_bucket(ports: Ports, name: BucketName, owner: AccessKey) -> None:
     if queries.bucket(ports.registry.view(), name) is not None:
         return
-    command = CreateBucket(name, UserId(owner), BucketConfiguration())
+    root = queries.root_credential(ports.registry.view())  # its id, also if it signs with another key now
+    command = CreateBucket(name, UserId(owner) if root is None else root.root_id, BucketConfiguration())
     await _propose_once(ports, command, Reason.BUCKET_OWNED_BY_YOU, Reason.BUCKET_EXISTS)
 
 
@@ -285,7 +290,7 @@ async def _renew_file(config: NodeConfig, ports: Ports, vault: Vault) -> None:
     kept = read_credentials(path)
     if kept is None or not is_other_root_key(ports, vault, AccessKey(kept.access_key), kept.secret_key):
         return
-    found = await ports.registry.scan(queries.root_credential)
+    found = await ports.registry.scan(queries.current_root_key)
     if found is not None:
         secret = vault.open(found.access_key, found.sealed_secret)
         write_credentials(path, Credentials(found.access_key, secret, config.region))

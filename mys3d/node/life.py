@@ -35,6 +35,7 @@ from mys3d.auth.vault import Vault
 from mys3d.blobs.compaction import Hours
 from mys3d.blobs.store import BlobStore
 from mys3d.brokers.publisher import BrokerPublisher
+from mys3d.config.minio_access import is_browser_off
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
@@ -103,6 +104,7 @@ from mys3d.minio.metrics import PAGES
 from mys3d.model.access import Authority
 from mys3d.model.admin_calls import RUN_BYTES
 from mys3d.model.names import NodeId
+from mys3d.node import minio_access
 from mys3d.node.backup_processes import BackupProcesses, Directories
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
@@ -443,8 +445,10 @@ class Node:
         """Keep the ports of a new cluster closed until it has its root key and its first buckets.
 
         Tests send requests as soon as a port answers. An existing cluster answers at once, with what it waits for.
+        It waits as well if MinIO's variables have changed, so that a replaced root key opens nothing meanwhile.
         """
-        if founding.is_founder(self.identity) and queries.cluster(self.ports.registry.view()) is None:
+        is_new = founding.is_founder(self.identity) and queries.cluster(self.ports.registry.view()) is None
+        if is_new or await trio.to_thread.run_sync(minio_access.has_changes, self.config):
             with trio.move_on_after(limits.first_start_seconds):
                 await self.begun.wait()
 
@@ -487,16 +491,9 @@ class Node:
             lambda path: PAGES[path](parts), partial(scraper, services), config.metrics_token, config.s3_metrics_open
         )
         proxies = Proxies(config.proxies) if config.proxies else None
-        console = Console(
-            answer,
-            services,
-            parts,
-            "https" if config.certificate else "http",
-            config.s3_bind.port,
-            config.public_endpoint,
-            config.admin_endpoint or "",
-            config.openid,
-        )
+        s3_port = "https" if config.certificate else "http", config.s3_bind.port, config.public_endpoint
+        address, is_off = config.admin_endpoint or "", is_browser_off(config.minio_restrictions)
+        console = Console(answer, services, parts, *s3_port, address, config.openid, is_off)
         problems = ProblemMetrics(self.ports, self.missing, self.scrub)
         measures = (self.usage.measure, problems.measure, partial(measure_backups, self.ports))
         await self._load_certificates()

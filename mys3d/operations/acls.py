@@ -79,6 +79,8 @@ class AclHeaders(msgspec.Struct, frozen=True, kw_only=True):
 async def object_acl(call: Call, bucket: Bucket, request: AclHeaders) -> Acl | None:
     """The list to store with a new object. Raises S3Error, Unavailable."""
     listed = request.listed()
+    if (request.acl is not None or listed) and call.has_minio_access:  # MinIO ignores them, whatever they say
+        request, listed = AclHeaders(), []
     caller = call.caller
     is_owners = is_owner_or_root(caller, bucket) or caller == ANONYMOUS
     if request.acl is None and not listed and is_owners:
@@ -241,6 +243,7 @@ async def put_bucket_acl(call: Call, request: PutBucketAcl) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     _check_lists_count(bucket)
     grants = await _wanted(call, request, bucket.acl, lambda name: canned.of_bucket(name, bucket.owner))
+    _check_private(call, grants, bucket.owner)
     check_public(bucket, grants)
     command = GrantBucket(bucket.id, None if grants == private_to(bucket.owner) else grants)
     await propose_for(call, bucket, command)
@@ -288,6 +291,7 @@ async def put_object_acl(call: Call, request: PutObjectAcl) -> Response:
     _check_lists_count(bucket)
     before = bucket.acl_of(version.acl)
     grants = await _wanted(call, request, before, lambda name: canned.of_object(name, before.owner, bucket.owner))
+    _check_private(call, grants, before.owner)
     acl = kept(bucket, Acl(before.owner, grants))
     try:
         await _grant(call, bucket, key, version, acl)
@@ -352,6 +356,12 @@ def _check_lists_count(bucket: Bucket) -> None:
     """Raises S3Error AccessControlListNotSupported."""
     if bucket.ownership is Ownership.BUCKET_OWNER_ENFORCED:
         raise S3Error("AccessControlListNotSupported")
+
+
+def _check_private(call: Call, grants: Grants, owner: UserId) -> None:
+    """With `minio_access`, raise S3Error NotImplemented for grants to others, as MinIO does."""
+    if call.has_minio_access and any(grant.grantee != owner for grant in grants):
+        raise S3Error("NotImplemented", Message("minio_access.acls-unsupported"))
 
 
 async def _wanted(

@@ -152,6 +152,8 @@ async def _create_again(call: Call, request: CreateBucket, command: commands.Cre
 
 async def _grants(call: Call, request: CreateBucket, ownership: Ownership) -> Grants | None:
     """Raises S3Error, Unavailable."""
+    if call.has_minio_access:  # MinIO ignores them
+        return None
     owner = call.caller.user
     grants = await requested_grants(call, request, (owner,), lambda name: canned.of_bucket(name, owner))
     if grants is None or grants == private_to(owner):

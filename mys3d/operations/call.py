@@ -90,6 +90,10 @@ class Call(msgspec.Struct, frozen=True):
         view = self.services.ports.registry.view()
         return view if self.snapshot is None else self.snapshot.view(view)
 
+    @property
+    def has_minio_access(self) -> bool:
+        return queries.settings(self.services.ports.registry.view()).has_minio_access
+
     def acting(self, action: str) -> "Call":
         """The same request, for a check of another right."""
         return replace(self, action=action, allowed=None)

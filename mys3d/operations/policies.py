@@ -40,7 +40,9 @@ class PutBucketPolicy(msgspec.Struct, frozen=True):
 async def _read(call: Call, bucket: Bucket, text: str) -> Policy:
     """Raises S3Error MalformedPolicy."""
     try:
-        policy = await in_slices(minio.parsing_new(text, has_principals=True), call.event.budget)
+        policy = await in_slices(
+            minio.parsing_new(_text_to_store(call, bucket, text), has_principals=True), call.event.budget
+        )
         minio.check_for_bucket(policy, bucket.name)
     except PolicyFault as fault:
         raise S3Error("MalformedPolicy", message_of(fault)) from fault
@@ -48,11 +50,17 @@ async def _read(call: Call, bucket: Bucket, text: str) -> Policy:
 
 
 def _text_to_store(call: Call, bucket: Bucket, text: str) -> str:
-    """An edit of a policy that came from MinIO keeps its meaning."""
+    """An edit keeps the meaning. A new policy has Amazon's, or with `minio_access` MinIO's. Raises PolicyFault.
+
+    The console offers statements about users, which would have no effect with MinIO's meaning.
+    """
     present = POLICY.of(call.services.ports.registry.view(), bucket.id)
-    if present is None or not minio.is_edit_of(present.text, text):
+    if present is not None and minio.is_edit_of(present.text, text):
+        return minio.wrap(text, limits.policy_text_bytes_max)
+    if not call.has_minio_access or (call.caller.via is not None and call.caller.via.is_console):
         return text
-    return minio.wrap(text, limits.policy_text_bytes_max)
+    is_edit = present is not None and minio.is_edit_of(minio.wrap(present.text, limits.policy_text_bytes_max), text)
+    return text if is_edit else minio.wrap(text, limits.policy_text_bytes_max)
 
 
 async def _present(call: Call, bucket: Bucket) -> tuple[Statement, ...]:
@@ -62,14 +70,14 @@ async def _present(call: Call, bucket: Bucket) -> tuple[Statement, ...]:
 
 async def _granted_by_put(call: Call, request: PutBucketPolicy) -> Granted:
     bucket = await bucket_for_write(call, request.bucket)
-    policy = await _read(call, bucket, _text_to_store(call, bucket, request.policy))
+    policy = await _read(call, bucket, request.policy)
     return granting.by_policy(bucket.name, await _present(call, bucket), policy.statements)
 
 
 @operation("PUT", "/{Bucket}?policy", PutBucketPolicy, grants=_granted_by_put)
 async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
-    policy = await _read(call, bucket, _text_to_store(call, bucket, request.policy))
+    policy = await _read(call, bucket, request.policy)
     await _check_principals(call, policy)
     if bucket.public_access is not None and bucket.public_access.block_policy and policy.is_public:
         raise S3Error("AccessDenied", Message("s3_settings.public-policy"))
@@ -139,4 +147,4 @@ def _is_public(call: Call, bucket: Bucket) -> bool:
     policy = policy_of(call.services.ports.registry.view(), bucket)
     if policy is not None and policy.is_public:
         return True
-    return not bucket.ignores_public_grants and is_public(bucket.acl.grants)
+    return not bucket.ignores_public_grants and not call.has_minio_access and is_public(bucket.acl.grants)

@@ -24,6 +24,7 @@ from mys3d.registry.commands import (
     decode_proposal,
 )
 from mys3d.registry.outcomes import Applied, Effects, Moment, Outcome
+from mys3d.registry.root_keys import fence_refusal
 from mys3d.registry.transaction import Attempt, Overlay, Transaction
 
 
@@ -103,7 +104,7 @@ def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) 
     row, reading = clock.advance(tx, proposal.time, proposal.offset)
     at = Moment(index, row.time, effects, proposal.requester, False, reading, row.latest, row.corrections)
     attempt = Attempt(tx)
-    refusal = None if proposal.fence is None else proposal.fence.refusal(tx)
+    refusal = None if proposal.fence is None else fence_refusal(tx, proposal.fence)
     outcome = refusal or proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
         outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(attempt) or outcome

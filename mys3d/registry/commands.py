@@ -76,6 +76,7 @@ from mys3d.registry.replicas import EditReplica, MarkReplica
 from mys3d.registry.replication import GiveUpVersion, PlanCopies, RecordCopies, ResendCopies, SetReplication
 from mys3d.registry.restores import AdvanceRestore, BeginRestore, CancelRestore, RestoreKey, ResumeRestore
 from mys3d.registry.rights import PutPolicy, RenameGroup, SetRights
+from mys3d.registry.root_keys import ReplaceRootKey
 from mys3d.registry.schedules import (
     FinishRun,
     PauseSchedule,
@@ -138,6 +139,7 @@ Command = (
     | PutCredential
     | RotateKeys
     | ReplaceSecrets
+    | ReplaceRootKey
     | AddEncryptionKey
     | ResealEncryptionKeys
     | CreateUser
@@ -396,6 +398,7 @@ __all__ = [
     "RenameObject",
     "RenameUser",
     "RenewRun",
+    "ReplaceRootKey",
     "ReplaceSecrets",
     "Replacement",
     "ReportCopied",

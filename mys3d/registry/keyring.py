@@ -79,9 +79,9 @@ def credentials(reader: Reader, after: str, limit: int) -> list[Credential]:
 
 
 def root_credential(reader: Reader) -> Credential | None:
-    """The first access key of root. None: there is none."""
+    """The first access key of root, which is its id. None: there is none. See also `root_keys.current_root_key`."""
     rows = (decode_credential(row) for _, row in reader.scan(*keys.stretch(keys.CREDENTIALS)))
-    return next((credential for credential in rows if credential.is_root), None)
+    return next((credential for credential in rows if credential.is_root and not credential.stands_for), None)
 
 
 def stale(tx: Transaction) -> Rejected:

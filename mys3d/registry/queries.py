@@ -30,6 +30,7 @@ from mys3d.registry.references import (
     with_forms,
 )
 from mys3d.registry.rights import groups, members_of, policies, policy, rights
+from mys3d.registry.root_keys import current_root_key, is_key_refused
 from mys3d.registry.single_machine import single_copies, single_writer
 from mys3d.registry.uploads import completed, upload, uploads_orphaned
 from mys3d.registry.users import access_keys, called, find_user, user, user_named, user_of_email, users
@@ -57,6 +58,7 @@ __all__ = [
     "cors",
     "credential",
     "credentials",
+    "current_root_key",
     "dead_body",
     "encryption_key",
     "encryption_keys",
@@ -68,6 +70,7 @@ __all__ = [
     "groups",
     "has_token",
     "incarnations",
+    "is_key_refused",
     "key_generation",
     "keyring",
     "layout",

@@ -1,5 +1,6 @@
 """Data keys: wrapped by a customer's key or by the ring, and opened again."""
 
+import dataclasses
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -9,9 +10,11 @@ import pytest
 from mys3d.auth import data_keys
 from mys3d.auth.data_keys import NoSuchKey, WrongCustomerKey, bare_name
 from mys3d.auth.vault import Vault
+from mys3d.config.cluster_settings import MinioAccess
 from mys3d.errors import Unavailable
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Sealing
+from mys3d.registry.commands import ChangeSettings
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 RING = Sealing(Method.CLUSTER, "", b"")
@@ -71,3 +74,18 @@ async def test_a_key_that_no_longer_opens_is_replaced_by_a_rotation(make_grid: M
         await data_keys.new_key(ports, after, RING)
     await data_keys.add_key(ports, after, "SSE-S3", 2)
     assert data_keys.wrapped_by((await data_keys.new_key(ports, after, RING))[0]) == "SSE-S3 2"
+
+
+async def test_with_minio_access_the_ring_alone_opens_no_new_object(make_grid: MakeGrid) -> None:
+    without, vault = (await make_grid(1))[0].ports, Vault(bytes(32))
+    ports, other = (dataclasses.replace(without, minio_kms_secret=each * 32) for each in (b"1", b"2"))
+    earlier, _ = await data_keys.new_key(ports, vault, RING)
+    await ports.registry.propose(ChangeSettings(minio_access=MinioAccess.ON))
+    sealing, key = await data_keys.new_key(ports, vault, RING)
+    for each in (without, other):
+        await data_keys.open_key(each, vault, earlier)
+        with pytest.raises(Unavailable, match="MINIO_KMS_SECRET_KEY"):
+            await data_keys.open_key(each, vault, sealing)
+    await ports.registry.propose(ChangeSettings(minio_access=MinioAccess.OFF))
+    rewrapped = await data_keys.rewrap(ports, vault, sealing, RING)
+    assert (await data_keys.open_key(without, vault, rewrapped)).etag(b"m") == key.etag(b"m")

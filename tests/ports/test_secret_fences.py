@@ -10,10 +10,11 @@ import pytest
 import trio
 import trio.testing
 
+from mys3d.config.cluster_settings import RootAccess
 from mys3d.model.access import Envelope
 from mys3d.model.names import NodeId
 from mys3d.registry import members, queries
-from mys3d.registry.commands import ChangeKey, Replacement, ReplaceSecrets, RotateKeys
+from mys3d.registry.commands import ChangeKey, ChangeSettings, Replacement, ReplaceRootKey, ReplaceSecrets, RotateKeys
 from mys3d.registry.levels import LEVEL
 from mys3d.s3.table import TABLE
 from tests.iam.conftest import Caller, refused
@@ -164,3 +165,12 @@ async def test_a_node_that_is_cut_off_does_not_call_a_secret_wrong(pair: Pair) -
     await pair.set_secret(NEW)
     pair.registry.cluster.isolate(BEHIND)
     assert (await replace(pair.behind, secret=NEW)("GET", "/")).status == 503
+
+
+@pytest.mark.parametrize("method", ["PUT", "GET"])
+@pytest.mark.parametrize("is_renamed", [False, True])
+async def test_a_node_that_lags_refuses_a_root_that_is_refused(pair: Pair, method: str, is_renamed: bool) -> None:
+    renaming = ReplaceRootKey(ACCESS_KEY, "other-root", b"sealed", 1)
+    await pair.registry.propose(renaming if is_renamed else ChangeSettings(root_access=RootAccess.OFF))
+    assert (await pair.ask(pair.behind(method, "/photos/k"))).status == 503
+    assert (await pair.ask(pair.behind(method, "/photos/k"))).code == "InvalidAccessKeyId"

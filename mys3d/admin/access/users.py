@@ -332,8 +332,8 @@ async def root_key(ports: Ports, vault: Vault, region: str, request: calls.ShowR
     """Return a key that S3 accepts here now. Raises Rejected NO_SUCH_ACCESS_KEY, Unavailable."""
     await ports.registry.barrier()
     found = queries.credential(ports.registry.view(), AccessKey(request.access_key))
-    if found is None or not found.is_root:
-        found = await ports.registry.scan(queries.root_credential)
+    if found is None or not found.is_root or found.is_disabled:
+        found = await ports.registry.scan(queries.current_root_key)
     if found is None:
         raise Rejected(Reason.NO_SUCH_ACCESS_KEY, Message("keys.no-root-key"))
     secret = vault.open(found.access_key, found.sealed_secret)

@@ -10,6 +10,8 @@ import json
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from mys3d.auth.decisions import policy_of
 from mys3d.model.acl import ALL_USERS, PUBLIC, Ownership, Permission
 from mys3d.model.buckets import Bucket
@@ -20,6 +22,7 @@ from mys3d.policy.minio import places_of, written_statements
 from mys3d.policy.wildcards import matches
 from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import Ports
+from mys3d.registry import queries
 
 ARN: Final = "arn:aws:s3:::"
 _ANY_KEY: Final = "any object/of this bucket"
@@ -106,6 +109,9 @@ def exposure_with(ports: Ports, bucket: Bucket, policy: Policy | None, budget: B
 def _exposure(ports: Ports, bucket: Bucket, policy: Policy | None, budget: Budget) -> Exposure:
     """Raises Exhausted."""
     context = Context(now=ports.clock.now)
+    ignores_acls = queries.settings(ports.registry.view()).has_minio_access
+    if ignores_acls:
+        bucket = replace(bucket, grants=None)
 
     def may(action: str, key: str = "") -> bool:
         if policy is None:
@@ -121,7 +127,7 @@ def _exposure(ports: Ports, bucket: Bucket, policy: Policy | None, budget: Budge
     if may("s3:PutObject", _ANY_KEY) or may("s3:DeleteObject", _ANY_KEY):
         level = Level.WRITE
     is_enforced = bucket.ownership is Ownership.BUCKET_OWNER_ENFORCED
-    has_lists = not is_enforced and not bucket.ignores_public_grants
+    has_lists = not is_enforced and not ignores_acls and not bucket.ignores_public_grants
     return Exposure(level, may("s3:ListBucket"), openings, has_lists, denials)
 
 

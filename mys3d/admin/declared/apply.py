@@ -32,7 +32,7 @@ from mys3d.model.access import ROOT_ACCOUNT, ReadyMade
 from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
 from mys3d.policy.facts import name_in_arn
-from mys3d.policy.minio import parse_policy
+from mys3d.policy.minio import marked_as_minios, parse_policy
 from mys3d.policy.ready_made import ACTIONS
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -305,6 +305,8 @@ async def _configure(ports: Ports, wanted: Bucket) -> None:
     view = ports.registry.view()
     text = wanted.policy or access_text(wanted.name, wanted.public or "none")
     if text and POLICY.of(view, bucket.id) is None:
+        if not wanted.policy and queries.settings(view).has_minio_access:
+            text = marked_as_minios(text)
         ready_made = POLICY.put(bucket.id, BucketPolicy(text))  # not strict: `public` allows the tags of uploads
         await ports.registry.propose(put_bucket_policy(view, bucket.id, text) if wanted.policy else ready_made)
     if wanted.compression and not bucket.compresses:

@@ -43,6 +43,7 @@ class Keys:
     openers: Sequence[bytes] | None = None  # of the key ring; None: its objects are skipped
     server: KeyServer | None = None
     customer_keys: Sequence[bytes] = ()
+    minio_kms_secret: bytes = b""
 
 
 class ObjectReader:
@@ -51,6 +52,7 @@ class ObjectReader:
     def __init__(self, inventory: Inventory, read: ReadRange, keys: Keys) -> None:
         self.registry: Final = _Registry(inventory)
         self.key_server: Final = None if keys.server is None else _KeyServer(keys.server)
+        self.minio_kms_secret: Final = keys.minio_kms_secret
         self._inventory: Final = inventory
         self._read: Final = read
         self._keys: Final = keys
@@ -66,6 +68,8 @@ class ObjectReader:
         """Why an encrypted object cannot be decrypted, as far as that is known without asking a key server."""
         if sealing.method == Method.CUSTOMER:
             return "" if self._customer_codec(sealing) else str(_NEEDS_CUSTOMER_KEY)
+        if data_keys.needs_minio_secret(sealing) and not self.minio_kms_secret:
+            return "it needs MINIO_KMS_SECRET_KEY"
         if data_keys.needs_key_ring(sealing):
             return "it needs root's secret key, to open the key ring" if self._keys.openers is None else ""
         return "it needs the key server: configure kms.url" if self.key_server is None else ""

@@ -230,7 +230,8 @@ async def _export(
         echo(f"snapshot: {options.snapshot} of {', '.join(plan.buckets)}", err=True)
     plan.resume(destination.exported_earlier(root))
     async with aclosing(HttpClient()) as http:
-        keys = Keys(_openers(opened, plan, options), None if kms is None else Transit(http, kms), customer_keys)
+        server = None if kms is None else Transit(http, kms)
+        keys = Keys(_openers(opened, plan, options), server, customer_keys, opened.config.minio_kms_secret)
         reader = ObjectReader(inventory, source.read, keys)
         free_bytes, block_bytes = destination.space_at(root)
         plan.check(reader, block_bytes)

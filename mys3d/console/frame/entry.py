@@ -54,8 +54,9 @@ def _begin_by_key(parts: Parts, access_key: str, secret: str) -> str | None:
     found = queries.credential(parts.services.ports.registry.view(), AccessKey(access_key))
     accepted = ("",) if found is None else parts.services.vault.accepted(found.access_key, found.sealed_secret, now)
     is_right = any(hmac.compare_digest(each.encode(), secret.encode()) for each in accepted)
-    is_over = found is None or found.is_disabled or (found.expires_at is not None and found.expires_at <= now)
-    if found is None or is_over or not is_right:
+    if found is None or not is_right or queries.is_key_refused(parts.services.ports.registry.view(), found):
+        return None
+    if found.expires_at is not None and found.expires_at <= now:
         return None
     return ticket_of(parts, _session(parts, found, secret))
 
@@ -69,9 +70,11 @@ def begin_as_user(parts: Parts, login: Login) -> str:
 async def begin_as_root(parts: Parts) -> str:
     """The ticket of someone who came by a link. Raises Unavailable, S3Error InvalidAccessKeyId."""
     registry, now = parts.services.ports.registry, parts.services.ports.clock.now()
-    found = await registry.scan(queries.root_credential)
+    found = await registry.scan(queries.current_root_key)
     if found is None:
         raise S3Error("InvalidAccessKeyId", Message("pages.no-root-key"))
+    if queries.is_key_refused(registry.view(), found):
+        raise S3Error("InvalidAccessKeyId", Message("minio_access.root-refused"))
     return ticket_of(
         parts, _session(parts, found, parts.services.vault.accepted(found.access_key, found.sealed_secret, now)[0])
     )

@@ -23,6 +23,7 @@ class Parts:
     endpoint: str = ""  # the public address of the S3 port, if one is configured
     address: str = ""  # that of the console, with its path
     openid: OpenId | None = None  # whose users may sign in; None: nobody's
+    is_minio_browser_off: bool = False  # with `minio_access`, this node then serves no page
 
     @property
     def origin(self) -> str:

@@ -49,6 +49,7 @@ class Setup(msgspec.Struct, frozen=True):
     log_level: str
     log_format: str
     files: tuple[int, int, int]  # the line, the line for lookups, the shared count of urgent changes
+    minio_kms_secret: bytes = b""
 
 
 class Update(msgspec.Struct, array_like=True):

@@ -303,6 +303,7 @@ class Pool:
             config.log_level,
             config.log_format,
             files,
+            config.minio_kms_secret,
         )
 
     def _on_written(self, writes: Writes | None) -> None:

@@ -93,6 +93,7 @@ class Gateway(GatewaySide):
             key_server=remote.RemoteKeyServer(line) if setup.has_key_server else None,
             delegate=self._blobs,
             downloads=Downloads(limits.gateway_read_ahead_bytes, buffers),
+            minio_kms_secret=setup.minio_kms_secret,
         )
         self._suspects: Final = ports.downloads.suspects
         self._suspects.on_added = lambda blob, nodes: line.tell(NodeSide.suspect, blob, nodes)

@@ -20,6 +20,7 @@ from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, LABELS_FILE, SCRUB_FILE
 from mys3d.node.identity import founding, rebirth, rejoining
+from mys3d.node.minio_access import PREVIOUS_NAME
 from mys3d.node.mirror_lists.finding import FOLDER, LIST_NAME
 from mys3d.node.ownership.stamps import HISTORY_NAME
 from mys3d.peers.identity import BAR_NAME
@@ -31,7 +32,7 @@ _KEYS: Final = (
 NAMES: Final = (
     *_KEYS, CREDENTIALS_NAME, LOOPBACK_NAME, REMEMBERED_NAME, founding.ROSTER_NAME, founding.BEGUN_NAME,
     ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, LABELS_FILE, SCRUB_FILE, NODE_FILE, HISTORY_NAME,
-    IDENTITY_NAME,
+    PREVIOUS_NAME, IDENTITY_NAME,
 )  # fmt: skip
 
 Contents = dict[str, bytes | None]  # None: there is no such file

@@ -1,0 +1,127 @@
+"""Follows MinIO's variables at each start of a node whose cluster has `minio_access`.
+
+MinIO has whichever root key its environment names. Here several nodes share one, and a command can replace it. So a
+node applies its configured key only if that differs from the one of its own previous start.
+
+Invariant: a start with an unchanged configuration never brings back a key that was replaced, or access that was closed.
+Source: docs/decisions/0146-minio-access.md.
+"""
+
+import hmac
+from functools import partial
+from typing import Final
+
+import msgspec
+import structlog
+import trio
+
+from mys3d.auth.vault import NONCE_BYTES, Vault
+from mys3d.config import NodeConfig
+from mys3d.config.cluster_settings import RootAccess
+from mys3d.config.minio_access import ROOT_ACCESS, is_off, variable_refusals
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
+from mys3d.filesystem.durable import write_aside
+from mys3d.messages import Message, clauses
+from mys3d.model.names import AccessKey
+from mys3d.ports import Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import ChangeSettings, ReplaceRootKey
+
+PREVIOUS_NAME: Final = "minio-access.json"
+_SALT_BYTES: Final = 16
+
+log = structlog.get_logger("mys3d.node")
+
+
+class _Configured(msgspec.Struct, frozen=True):
+    """What a start was configured with. Secrets are salted digests, and what was not set is empty."""
+
+    salt: bytes
+    root_key: bytes
+    root_access: str
+    kms_secret: bytes
+
+
+def has_changes(config: NodeConfig) -> bool:
+    """True when this start may take access away, so that no request should be answered before. Blocks."""
+    previous = _read_previous(config)
+    if previous is None:
+        return False
+    return previous != _configured(config, previous.salt) or bool(variable_refusals(config.minio_restrictions))
+
+
+async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> None:
+    """Safe to repeat. Raises Rejected: the node must not start; Unavailable, OutcomeUnknown: try again."""
+    path = config.data / PREVIOUS_NAME
+    await ports.registry.barrier()
+    if not queries.settings(ports.registry.view()).has_minio_access:
+        await trio.to_thread.run_sync(partial(path.unlink, missing_ok=True))
+        return
+    previous = await trio.to_thread.run_sync(_read_previous, config)
+    present = _configured(config, ports.entropy.token(_SALT_BYTES) if previous is None else previous.salt)
+    refusals = variable_refusals(config.minio_restrictions)
+    if previous is not None and previous.kms_secret not in (b"", present.kms_secret):
+        refusals.append(Message("minio_access.kms-secret-changed", path=path))
+    if refusals:
+        raise Rejected(Reason.INVALID_COMMAND, clauses(refusals))
+    if previous is not None and previous.root_key != present.root_key:
+        await _replace_root_key(config, ports, vault)
+    is_new = previous is not None and previous.root_access != present.root_access
+    await _set_root_access(ports, present.root_access, is_new=is_new)
+    if present != previous:
+        await trio.to_thread.run_sync(write_aside, path, msgspec.json.encode(present))
+
+
+async def _replace_root_key(config: NodeConfig, ports: Ports, vault: Vault) -> None:
+    former = await ports.registry.scan(queries.current_root_key)
+    if config.access_key is None or config.secret_key is None or former is None:
+        return
+    name = AccessKey(config.access_key)
+    secrets = vault.accepted(former.access_key, former.sealed_secret, ports.clock.now())
+    if (former.access_key, *secrets) == (name, config.secret_key):
+        return  # another node has applied it
+    sealed = vault.seal(name, config.secret_key, ports.entropy.token(NONCE_BYTES))
+    try:
+        await ports.registry.propose(ReplaceRootKey(former.access_key, name, sealed, vault.generation))
+    except Rejected as refusal:
+        if refusal.reason is Reason.ACCESS_KEY_EXISTS:
+            raise Rejected(refusal.reason, Message("minio_access.root-key-taken", access_key=name)) from refusal
+        if refusal.reason in (Reason.KEYS_ROTATED, Reason.RIGHTS_CHANGED):
+            raise Unavailable(message_of(refusal)) from refusal
+        raise
+    log.warning("root_key.replaced", access_key=name, note=str(Message("minio_access.root-key-replaced")))
+    if name != former.access_key:
+        log.warning("root_key.renamed", former=former.access_key, note=str(Message("minio_access.root-key-renamed")))
+
+
+async def _set_root_access(ports: Ports, variable: str, *, is_new: bool) -> None:
+    """`off` holds at every start. `on` holds only when it is new, because another node may have closed the access."""
+    is_open = queries.settings(ports.registry.view()).root_access is RootAccess.ON
+    if is_off(variable):
+        if is_open:
+            await ports.registry.propose(ChangeSettings(root_access=RootAccess.OFF))
+    elif not is_open and variable and is_new:
+        await ports.registry.propose(ChangeSettings(root_access=RootAccess.ON))
+    elif not is_open:
+        log.warning("root_access.off", note=str(Message("minio_access.root-stays-refused")))
+
+
+def _configured(config: NodeConfig, salt: bytes) -> _Configured:
+    def digest(secret: bytes) -> bytes:
+        return secret and hmac.digest(salt, secret, "sha256")
+
+    root_key = "" if config.secret_key is None else f"{config.access_key}\n{config.secret_key}"
+    root_access = config.minio_restrictions.get(ROOT_ACCESS, "")
+    return _Configured(salt, digest(root_key.encode()), root_access, digest(config.minio_kms_secret))
+
+
+def _read_previous(config: NodeConfig) -> _Configured | None:
+    """None: this is the node's first start with `minio_access`. Raises Rejected."""
+    path = config.data / PREVIOUS_NAME
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=_Configured)
+    except FileNotFoundError:
+        return None
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:
+        why = Message("minio_access.previous-unreadable", path=path, why=str(error))
+        raise Rejected(Reason.INVALID_COMMAND, why) from error
