@@ -52,6 +52,7 @@ NOT_PASSED = {
 }
 MANUAL = (
     "develop/interoperability.md",
+    "reference/minio-access.md",
     "reference/minio.md",
     "reference/s3-compatibility.md",
     "reference/s3-request-fields.md",
