@@ -130,13 +130,19 @@ def is_edit_of(stored: str, text: str) -> bool:
     return is_opening and len(added) < len(after)
 
 
+def is_same_text(one: str, other: str) -> bool:
+    """True when two valid policies, of either meaning, differ only in what MinIO changes when it stores one."""
+    return set(map(_essence, written_statements(one))) == set(map(_essence, written_statements(other)))
+
+
 def _essence(value: object, name: str = "") -> object:
     """A statement without what clients change when they write it again: order, Sid, and lists of one."""
     if name == "Principal" and value == EVERYONE:
         value = {"AWS": EVERYONE}
     if isinstance(value, dict):
-        return frozenset((key, _essence(each, key)) for key, each in value.items() if key != "Sid")
-    return frozenset(map(str, value if isinstance(value, list) else [value]))
+        return frozenset((key, _essence(each, key)) for key, each in value.items() if key != "Sid" and each != {})
+    values = value if isinstance(value, list) else [value]
+    return frozenset(each if isinstance(each, str) else json.dumps(each) for each in values)
 
 
 def _unwrapped(text: str) -> object:

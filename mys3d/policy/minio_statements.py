@@ -45,7 +45,7 @@ _OF_CALLERS: Final = {"username": "aws:username", "userid": "aws:userid", "princ
 _ANYTHING: Final = (pattern_of([MANY]),)
 _ADMINISTRATION: Final = (pattern_of([f"arn:minio:{MANY}:{MANY}:{MANY}:{MANY}"]),)
 _SERVER: Final = (pattern_of([f"arn:minio:admin:::{MANY}"]),)
-_UNSIGNED: Final = finish(parsing_condition("StringEquals", "aws:PrincipalType", ("Anonymous",), has_variables=False))
+UNSIGNED: Final = finish(parsing_condition("StringEquals", "aws:PrincipalType", ("Anonymous",), has_variables=False))
 _NO_RETENTION_CALL: Final = finish(parsing_condition("Null", RETENTION_CALL, ("true",), has_variables=False))
 _SET_RETENTION: Final = "s3:putobjectretention"
 _NAME_CHARS_MAX: Final = 128  # of an action, and of a field that is compared with the known ones
@@ -108,7 +108,7 @@ def _translating(value: object, place: str, *, is_of_bucket: bool) -> Steps[list
     if not is_of_bucket:
         parts = chain(_of_s3(base, named, resources, is_of_bucket=False), _of_other_services(base, resources))
     elif concerns_unsigned(fields, place):
-        base = replace(base, principals=frozenset((EVERYONE,)), conditions=(_UNSIGNED, *conditions))
+        base = replace(base, principals=frozenset((EVERYONE,)), conditions=(UNSIGNED, *conditions))
         parts = chain.from_iterable(map(_for_unsigned, _of_s3(base, named, resources, is_of_bucket=True)))
     else:
         return []

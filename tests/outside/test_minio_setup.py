@@ -203,3 +203,90 @@ def test_events_work_once_the_target_of_the_plan_is_added(tmp_path: Path, new: S
     assert run(new, "target", "add", "hook", "webhook", receiver.url)[0] == 0
     assert new.send("PUT", "/photos/a.jpg", b"data").status == 200
     eventually(lambda: any(b"photos/a.jpg" in body for _, body in receiver.received), 60, "the event arrives")
+
+
+INIT_SCRIPT = (
+    "mb -p s/public s/uploads s/shared",
+    "anonymous set download s/public",
+    "anonymous set upload s/uploads",
+    "anonymous set public s/shared/open",
+    "version enable s/uploads",
+    f"admin user add s app {SECRET}",
+    "admin policy create s own own.json",
+    "admin policy attach s own --user app",
+    f"admin user add s backup {SECRET}",
+    "admin group add s staff backup",
+    "admin policy attach s readwrite --group staff",
+)
+DECLARED = """
+[buckets.public]
+public = "read"
+[buckets.shared]
+[policies]
+own = "own.json"
+[groups.staff]
+policies = ["readwrite"]
+[users.app]
+secret_env = "SECRET"
+policies = ["own"]
+[users.backup]
+secret_env = "SECRET"
+groups = ["staff"]
+"""
+OWN = document(
+    Sid="",
+    Action="s3:*",
+    Resource=["arn:aws:s3:::uploads/*"],
+    Condition={"Bool": {"aws:SecureTransport": False}},
+)
+
+
+def run_init_script(server: Server) -> None:
+    (server.folder / "own.json").write_text(OWN)
+    for line in INIT_SCRIPT:
+        server.mc(line)
+
+
+def readers(server: Server) -> set[tuple[str, str]]:
+    paths = ("/public/k", "/uploads/k", "/shared/k", "/shared/open/k")
+    return {
+        (name, path)
+        for name in ("", "app", "backup")
+        for path in paths
+        if server.send("GET", path, keys=(name, SECRET) if name else None).status == 200
+    }
+
+
+@pytest.fixture(scope="module")
+def initialised(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, set[tuple[str, str]]]:
+    """The volume of a MinIO on which the script ran twice, and who could read what there."""
+    with running(True, tmp_path_factory.mktemp("initialised")) as old:
+        for _ in range(2):
+            run_init_script(old)
+        for path in ("/public/k", "/uploads/k", "/shared/k", "/shared/open/k"):
+            assert old.send("PUT", path, b"data").status == 200
+        return old.folder / "data", readers(old)
+
+
+@pytest.mark.parametrize(
+    ("first", "minio_access"), [("script", "off"), ("script", "on"), ("file", "off"), ("file", "on"), ("import", "on")]
+)
+def test_the_order_of_import_init_script_and_declared_file_does_not_matter(
+    initialised: tuple[Path, set[tuple[str, str]]], tmp_path: Path, first: str, minio_access: str
+) -> None:
+    volume, expected = initialised
+    (tmp_path / "own.json").write_text(OWN)
+    (tmp_path / "declared.toml").write_text(DECLARED)
+    declaring = {"MYS3D_APPLY": str(tmp_path / "declared.toml"), "MYS3D_BUCKETS": "uploads:upload", "SECRET": SECRET}
+    with running(False, tmp_path, MYS3D_MINIO_ACCESS=minio_access, **declaring if first == "file" else {}) as new:
+        if first == "script":
+            run_init_script(new)
+        code, told = run_import(new, str(volume))
+        assert code == 0, told
+        run_init_script(new)
+    with running(False, tmp_path, **declaring) as new:
+        assert readers(new) == expected if minio_access == "on" else readers(new) >= expected
+        code, told = run_import(new, str(volume), "--compare")
+        assert code == 0, told
+    log = (tmp_path / "log").read_text()
+    assert ("differ from the file" in log, "nothing of the file was added" in log) == (False, False), log

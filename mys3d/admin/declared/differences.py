@@ -16,6 +16,7 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.model.snapshot_schedules import SnapshotSchedule
 from mys3d.policy.language import VERSIONS
+from mys3d.policy.minio import is_same_text
 from mys3d.registry import queries
 from mys3d.registry.documents import POLICY
 from mys3d.registry.rights import READY_MADE, of_group, of_user
@@ -78,7 +79,7 @@ def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str,
             yield from _of_bucket(reader, thing)
         case Policy():
             stored = queries.policy(reader, thing.name)
-            is_same = stored is not None and json.loads(stored.text) == json.loads(thing.text)
+            is_same = stored is not None and is_same_text(stored.text, thing.text)
             yield "text", "the same" if is_same else "another one", "the same"
         case Group():
             yield "policies", *_lists(_policies(queries.rights(reader, of_group(thing.name))), thing.policies)
@@ -102,11 +103,12 @@ def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
     policy = POLICY.of(reader, bucket.id)
     text = "" if policy is None else policy.text
     if thing.policy is not None:
-        is_same = text != "" and json.loads(text) == json.loads(thing.policy)
+        is_same = text != "" and is_same_text(text, thing.policy)
         yield "policy", "the same" if is_same else "another one" if text else "none", "the same"
     if thing.public is not None:
-        known = {access_text(thing.name, word): word for word in dict.fromkeys(PUBLIC.values())}
-        yield "public", known.get(text, "what its policy says"), thing.public
+        texts = {word: access_text(thing.name, word) for word in PUBLIC.values()}
+        words = (word for word, own in texts.items() if own == text or (own and text and is_same_text(own, text)))
+        yield "public", next(words, "what its policy says"), thing.public
     if thing.versioning is not None:
         yield "versioning", _word(bucket.versioning is Versioning.ENABLED), _word(thing.versioning)
     if thing.compression is not None:

@@ -20,7 +20,6 @@ from mys3d.minio.account import DENIAL, ROOTS
 from mys3d.minio.migration.buckets import is_root
 from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, left_out, pending_text
 from mys3d.minio.migration.iam_export import Export, ServiceAccount
-from mys3d.minio.migration.policies import is_same_text
 from mys3d.model.access import Credential, User, is_minio_policy
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.policy import minio
@@ -174,6 +173,14 @@ class Keys:
         here, wanted = self._here(user.name), self._wanted.get(user.name)
         return here is not None and wanted is not None and here.user == user.id and self._has_secret(here, wanted)
 
+    def has_only_those_of_source(self, user: User) -> bool:
+        """True when a user has its own key, and each of its keys is the same at the source."""
+        for name in queries.access_keys(self._draft.rows, user.id):
+            here, wanted = self._here(name), self._wanted.get(name)
+            if here is None or wanted is None or wanted.owner != user.name or not self._is_same(here, wanted):
+                return False
+        return self.has_own(user)
+
     def own_key(self, name: str, user: UserId) -> ImportStep:
         """The step that gives a new user its key."""
         self._settled.add(name)
@@ -223,7 +230,7 @@ class Keys:
 
     def _is_same(self, here: Credential, wanted: _Key) -> bool:
         are_of_minio = is_minio_policy(here.policy) and is_minio_policy(wanted.policy)
-        has_policy = here.policy == wanted.policy or (are_of_minio and is_same_text(here.policy, wanted.policy))
+        has_policy = here.policy == wanted.policy or (are_of_minio and minio.is_same_text(here.policy, wanted.policy))
         fields = here.expires_at, here.is_disabled, here.title, here.description
         has_fields = fields == (wanted.expires_at, wanted.is_disabled, wanted.title, wanted.description)
         return has_policy and has_fields and self._has_secret(here, wanted)

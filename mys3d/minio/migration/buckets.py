@@ -23,6 +23,7 @@ from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
 from mys3d.model.encryption import OWN_KEY, DefaultEncryption
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId, parse_bucket_name
 from mys3d.operations import granting
+from mys3d.policy.minio import is_same_text
 from mys3d.ports import ObjectPorts
 from mys3d.registry import buckets, queries
 from mys3d.registry.commands import CreateBucket
@@ -168,7 +169,8 @@ class _Run:
 
     def _more_open(self) -> Message | None:
         bucket, draft = self._bucket, self._draft
-        if any(grant.grantee != bucket.owner for grant in bucket.acl.grants):
+        ignores_acls = queries.settings(draft.rows).has_minio_access
+        if not ignores_acls and any(grant.grantee != bucket.owner for grant in bucket.acl.grants):
             return Message("migration.has-grants")
         if "replication" in bucket.heeded:
             return Message("migration.is-replicated")
@@ -179,10 +181,11 @@ class _Run:
         follows = origin is Origin.IMPORTED or (origin is Origin.ABSENT and not self._is_shared)
         if (follows and "policy" in self._values and not self._held_back("policy")) or self._is_same("policy"):
             return None
-        allowed, present = policies.statements_of(there and there.text), policies.statements_of(here and here.text)
-        if self._wanted.setup.is_minio and all(each.is_deny for each in present):
-            return None  # a Deny of MinIO only narrows the Allow beside it
-        is_wider = granting.by_policy(bucket.name, allowed, present).access
+        if self._wanted.setup.is_minio or (there is not None and is_minio_policy(there.text)):
+            is_wider = policies.allows_more(here and here.text, there and there.text, bucket.name)
+        else:
+            allowed, present = policies.statements_of(there and there.text), policies.statements_of(here and here.text)
+            is_wider = bool(granting.by_policy(bucket.name, allowed, present).access)
         return Message("migration.wider-policy") if is_wider else None
 
     def _misfit(self) -> Message | None:
@@ -202,8 +205,21 @@ class _Run:
             return here is there
         if name == "policy":  # a Deny of ours holds for more callers than one of MinIO, and an Allow gives no more
             is_as_strict = is_minio_policy(there.text) or not is_minio_policy(here.text)
-            return is_as_strict and policies.is_same_text(here.text, there.text)
-        return bool(here.rules == there.rules if name in ("notification", "lifecycle") else here == there)
+            return is_as_strict and (is_same_text(here.text, there.text) or self._is_equivalent(here.text, there.text))
+        if name not in ("notification", "lifecycle"):
+            return bool(here == there)
+        if self._draft.origin(self._item(name)).is_writable:
+            return bool(here.rules == there.rules)
+        # `mc` makes up an id for each rule, so a script that ran on both sides gave them different ones.
+        return {replace(each, id="") for each in here.rules} == {replace(each, id="") for each in there.rules}
+
+    def _is_equivalent(self, here: str, there: str) -> bool:
+        """True when a policy that was set here allows in other words what one of MinIO does."""
+        if self._draft.origin(self._item("policy")).is_writable or not is_minio_policy(there):
+            return False
+        if any(each.is_deny for each in policies.statements_of(here)):
+            return False
+        return not policies.allows_more(here, there, self._name) and not policies.allows_more(there, here, self._name)
 
     def _write(self, name: str, value: Any) -> Message | None:
         return self._draft.write(self._draft.step(self._item(name), SETTINGS[name].change(self._bucket.id, value)))

@@ -31,6 +31,7 @@ _IN_A_COMPARISON: Final = {
     "migration.will-create": "migration.not-created",
     "migration.will-update": "migration.not-updated",
     "migration.will-remove": "migration.not-removed",
+    "migration.will-adopt": "migration.not-adopted",
 }
 _SENTENCES: Final = {
     Reason.USER_EXISTS: Message("migration.user-exists"),

@@ -17,10 +17,10 @@ from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.minio.account import DENIAL, ROOTS, groups_of, is_enabled, rights_of
 from mys3d.minio.migration.access_keys import Keys
+from mys3d.minio.migration.adoption import Adoption, is_plain
 from mys3d.minio.migration.buckets import is_root, root_of
 from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, left_out, listed, pending_text
 from mys3d.minio.migration.iam_export import Export
-from mys3d.minio.migration.policies import is_same_text
 from mys3d.model.access import DISABLED, Rights, User, is_minio_policy, is_scoped
 from mys3d.model.names import UserId
 from mys3d.policy import minio
@@ -84,6 +84,7 @@ class _Run:
         for name, group in export.groups.items():
             for member in dict.fromkeys(group.members or ()):
                 self._groups_of[member].append(name)
+        self._adoption: Final = Adoption(draft, export, self._keys, self._groups_of)
         self._counts: Final = {
             POLICY: sum(not is_scoped(each.name) for each in queries.policies(draft.rows)),
             GROUP: len(groups_of(draft.rows)),
@@ -141,6 +142,13 @@ class _Run:
         self._counts[item.kind] += origin is Origin.ABSENT and not why
         return why
 
+    def _adopt(self, item: Item, change: ItemChange) -> bool:
+        """Make an item that was made here as it is at the source. False: that is refused, and it stays as it is."""
+        if self._write(item, Origin.LOCAL, change):
+            return False
+        self._say(Status.PENDING, item, Message("migration.will-adopt", subject=_SUBJECTS[item.kind]))
+        return True
+
     def _policy(self, name: str, text: str) -> None:
         draft, item = self._draft, Item(POLICY, name)
         origin, here = draft.origin(item), queries.policy(draft.rows, name)
@@ -159,12 +167,22 @@ class _Run:
             draft.confirm(item)
             self._say(Status.SAME, item, Message("migration.same", subject=_SUBJECTS[POLICY]))
         elif not origin.is_writable:
-            return self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[POLICY], origin))
+            if here is None or not self._accepts_policy(item, here.text, translated):
+                return self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[POLICY], origin))
         elif why := self._write(item, origin, PutPolicy(name, translated)):
             return self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[POLICY], why))
         else:
             self._say(Status.PENDING, item, pending_text(_SUBJECTS[POLICY], exists=here is not None, is_wanted=True))
         return self._matching.add(item)
+
+    def _accepts_policy(self, item: Item, here: str, there: str) -> bool:
+        """True when a policy that was made here can stand for the source's, as it is or once it is adopted."""
+        if self._adoption.includes_policy(item.name, here, there):
+            return self._adopt(item, PutPolicy(item.name, there))
+        is_usable = minio.is_same_text(here, there) and minio.is_no_wider_as_amazons(here)
+        if is_usable:
+            self._say(Status.NOTE, item, Message("migration.narrower-policy"))
+        return is_usable
 
     def _policies_of(self, item: Item, names: Sequence[str]) -> tuple[str, ...]:
         """MinIO ignores an attached policy that does not exist."""
@@ -196,7 +214,9 @@ class _Run:
             draft.confirm(item)
             self._say(Status.SAME, item, Message("migration.same", subject=_SUBJECTS[GROUP]))
         elif not origin.is_writable:
-            return self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[GROUP], origin))
+            is_adoptable = here is not None and not blocker and self._adoption.includes_group(name, here)
+            if not (is_adoptable and self._adopt(item, wanted)):
+                return self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[GROUP], origin))
         elif why := blocker or self._write(item, origin, wanted):
             return self._block(item, origin, here, why, (_with(start, (), (), is_disabled=True),))
         else:
@@ -237,8 +257,10 @@ class _Run:
             draft.confirm(item)
             self._say(Status.SAME, item, Message("migration.same", subject=_SUBJECTS[USER]))
         elif not origin.is_writable:
-            self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[USER], origin))
-            return None
+            is_adoptable = user is not None and not blocker and self._adoption.includes_user(user)
+            if not (is_adoptable and self._adopt(item, wanted)):
+                self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[USER], origin))
+                return None
         elif user is None and (why := self._keys.blocker_of_own(name)):
             self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[USER], why))
             return None
@@ -308,9 +330,8 @@ def _with(start: SetRights, policies: tuple[str, ...], groups: tuple[str, ...], 
 
 
 def _has(here: Rights, wanted: SetRights) -> bool:
-    is_plain = (here.boundary, here.path, here.tags) == ("", "/", ())
     is_same = set(here.policies) == set(wanted.policies) and set(here.groups) == set(wanted.groups)
-    return is_plain and is_same and here.inline == wanted.inline
+    return is_plain(here) and is_same and here.inline == wanted.inline
 
 
 def _removal(reader: Reader, item: Item) -> ItemChange:
@@ -333,4 +354,4 @@ def _is_built_in(name: str, text: str) -> bool:
 def _is_same_policy(name: str, stored: str, text: str) -> bool:
     """The same words with Amazon's meaning are another policy."""
     is_built_in = _is_built_in(name, text) and _is_built_in(name, stored)
-    return is_minio_policy(stored) and (is_built_in or is_same_text(stored, text))
+    return is_minio_policy(stored) and (is_built_in or minio.is_same_text(stored, minio.wrap(text)))

@@ -5,13 +5,20 @@ a Deny is left out, so is every Allow.
 """
 
 import json
-from typing import Final, NamedTuple
+from dataclasses import replace
+from typing import Any, Final, NamedTuple
 
+from mys3d import limits
 from mys3d.errors import message_of
 from mys3d.messages import Message
 from mys3d.model.access import is_minio_policy
+from mys3d.model.names import BucketName
+from mys3d.operations import granting
 from mys3d.policy import minio
-from mys3d.policy.language import EVERYONE, PolicyFault, Statement, json_of
+from mys3d.policy.coverage import may_allow, uncovered
+from mys3d.policy.language import EVERYONE, VERSIONS, Policy, PolicyFault, Statement, json_of
+from mys3d.policy.minio_statements import UNSIGNED
+from mys3d.policy.wildcards import MANY, ONE
 
 # Beginnings of the condition keys that describe the caller or an account.
 _OF_IDENTITIES: Final = (
@@ -93,14 +100,53 @@ def statements_of(stored: str | None) -> tuple[Statement, ...]:
     return minio.parse_policy(stored, has_principals=True).statements if stored else ()
 
 
-def is_same_text(one: str, other: str) -> bool:
-    """True when two policies differ only in layout and order. MinIO lists actions in another order each time."""
-    return _canonical(json_of(minio.original_of(one))) == _canonical(json_of(minio.original_of(other)))
+def allows_more(here: str | None, there: str | None, bucket: BucketName) -> bool:
+    """False when a stored bucket policy gives nobody more than one from MinIO does. In doubt it is True.
+
+    An Allow for everyone counts as one for unsigned requests, because any user can leave out the signature.
+    """
+    try:
+        present = _for_unsigned(here, bucket)
+    except PolicyFault:
+        return True
+    source = Policy(_for_unsigned(there, bucket), there or "")
+    allows, denies = ([each for each in source.statements if each.is_deny is is_deny] for is_deny in (False, True))
+    new = granting.by_policy(bucket, allows, [each for each in present if not each.is_deny]).access
+    undenied = granting.by_policy(bucket, denies, [each for each in present if each.is_deny]).access
+    local = Policy(present, here or "")
+    return uncovered(source, new) is not None or any(may_allow(local, each) for each in undenied)
 
 
-def _canonical(node: object) -> str:
-    if isinstance(node, dict):
-        return "{" + ",".join(sorted(f"{json.dumps(name)}:{_canonical(value)}" for name, value in node.items())) + "}"
-    if isinstance(node, list):
-        return _canonical(node[0]) if len(node) == 1 else "[" + ",".join(sorted(map(_canonical, node))) + "]"
-    return json.dumps(node)
+def _for_unsigned(stored: str | None, bucket: str) -> tuple[Statement, ...]:
+    """The statements as MinIO reads them, without the condition that a request is unsigned. Raises PolicyFault."""
+    if stored and not is_minio_policy(stored):
+        stored = minio.wrap(_document_of(_comparable(stored, bucket)), limits.policy_text_bytes_max)
+    return tuple(
+        replace(each, conditions=tuple(one for one in each.conditions if one is not UNSIGNED))
+        for each in statements_of(stored)
+    )
+
+
+def _comparable(stored: str, bucket: str) -> list[dict[str, Any]]:
+    """The statements of a policy with Amazon's meaning that together allow at least as much when MinIO reads them.
+
+    Raises PolicyFault for an Allow that depends on who the caller is.
+    """
+    allows = [each for each in statements_of(stored) if not each.is_deny]
+    actions = [action for each in allows for action in each.actions]
+    # Only in MinIO does a Deny of an action also cover the requests that name a version.
+    may_allow_versions = any(each.is_not_actions for each in allows) or any(
+        MANY in action or ONE in action or "version" in action for action in actions
+    )
+    kept = []
+    for each in minio.written_statements(stored):
+        why = _blocker(_document_of([each]), bucket)
+        if each["Effect"] == "Allow" and why:
+            raise PolicyFault(why)
+        if each["Effect"] == "Allow" or not (why or may_allow_versions):
+            kept.append(each)
+    return kept
+
+
+def _document_of(statements: list[dict[str, Any]]) -> str:
+    return json.dumps({"Version": VERSIONS[0], "Statement": statements})

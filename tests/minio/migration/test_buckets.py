@@ -1,8 +1,12 @@
 """What happens to a bucket here, before and after its objects."""
 
+import json
+
 import pytest
 
+from mys3d.admin.declared.differences import access_text
 from mys3d.minio.migration.buckets import Stage
+from mys3d.minio.migration.settings import wanted_of
 from mys3d.model.acl import ALL_USERS, Grant, Permission, PublicAccessBlock
 from mys3d.model.buckets import ABAC, BucketConfiguration, Versioning
 from mys3d.model.imports import BucketSetup
@@ -10,6 +14,7 @@ from mys3d.model.names import BucketName, UserId
 from mys3d.model.targets import Kind, Target
 from mys3d.model.usage import Quota
 from mys3d.operations.abac import AbacStatus
+from mys3d.policy.minio import wrap
 from mys3d.registry import commands
 from mys3d.registry.documents import POLICY, BucketPolicy, Document
 from mys3d.s3.website import WebsiteConfiguration
@@ -200,3 +205,67 @@ def test_lifecycle_rules_do_not_delete_for_good_what_keeps_its_versions_at_the_s
 def test_a_public_policy_comes_only_from_minio_which_has_nothing_that_limits_it(world: World, is_minio: bool) -> None:
     left_out = world.run(world.of_bucket(photos(is_minio=is_minio, policy=PUBLIC)))
     assert ("policy" in world.settings(), "after the last import" not in left_out.get("policy", "")) == (is_minio,) * 2
+
+
+def without_sids(text: str) -> bytes:
+    """As MinIO stores the policy that `mc anonymous` sends."""
+    return text.replace(',"Sid":""', "").encode()
+
+
+READ, BOTH = (access_text("photos", public) for public in ("read", "read-write"))
+EVERYTHING = bucket_policy(statement("Allow", "s3:*", "photos"), statement("Allow", "s3:*"))
+IN_ONE_STATEMENT = bucket_policy(
+    {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": ["s3:GetObject", "s3:ListBucket", "s3:GetBucketLocation"],
+        "Resource": ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"],
+    }
+)
+MORE_THAN_DENYING = bucket_policy(*json.loads(DENYING)["Statement"], statement("Allow", "s3:PutObject"))
+
+
+@pytest.mark.parametrize("has_minio_meaning", [False, True])
+@pytest.mark.parametrize(
+    ("here", "there", "differences"),
+    [
+        (READ.encode(), without_sids(READ), set()),
+        (BOTH.encode(), without_sids(BOTH), set()),
+        (READ.encode(), IN_ONE_STATEMENT, set()),
+        (READ.encode(), without_sids(BOTH), {"policy"}),
+        (BOTH.encode(), EVERYTHING, {"policy"}),
+        (bucket_policy(statement("Allow", resource="photos/open/*")), PUBLIC, {"policy"}),
+        (bucket_policy(statement("Allow", resource="photos/open/*")), DENYING, {"policy"}),
+        (DENYING, MORE_THAN_DENYING, {"policy"}),
+        (BOTH.encode(), without_sids(READ), {"bucket"}),
+        (READ.encode(), PUBLIC, {"bucket"}),
+        (PUBLIC, bucket_policy(statement("Allow", Condition={"Bool": {"aws:SecureTransport": "true"}})), {"bucket"}),
+    ],
+)
+def test_only_a_policy_that_grants_more_keeps_the_objects_out(
+    world: World, here: bytes, there: bytes, differences: set[str], has_minio_meaning: bool
+) -> None:
+    world.machine.bucket(owner=ROOT)
+    world.set("policy", BucketPolicy(wrap(here.decode()) if has_minio_meaning else here.decode()))
+    assert world.import_bucket(photos(policy=there)).keys() == differences
+
+
+@pytest.mark.parametrize(
+    "here",
+    [
+        bucket_policy(statement("Allow", Principal={"AWS": "arn:aws:iam::000000000000:user/bob"})),
+        bucket_policy(statement("Allow", "s3:GetObject*"), statement("Deny", resource="photos/private/*")),
+    ],
+)
+def test_what_minio_would_read_as_less_still_counts_here(world: World, here: bytes) -> None:
+    world.machine.bucket(owner=ROOT)
+    world.set("policy", BucketPolicy(here.decode()))
+    source = bucket_policy(statement("Allow", "s3:*"), statement("Deny", resource="photos/private/*"))
+    assert "allows more" in world.import_bucket(photos(policy=source))["bucket"]
+
+
+def test_the_same_rule_under_another_id_is_no_difference(world: World) -> None:
+    world.machine.bucket(owner=ROOT)
+    here, there = (EXPIRING.replace(b"<Rule>", b"<Rule><ID>%s</ID>" % name) for name in (b"one", b"other"))
+    world.set("lifecycle", wanted_of(photos(lifecycle=here)).values["lifecycle"])
+    assert world.import_bucket(photos(lifecycle=there)) == {}

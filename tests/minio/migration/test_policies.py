@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from mys3d.minio.migration.policies import is_same_text, statements_of, translate
+from mys3d.minio.migration.policies import statements_of, translate
+from mys3d.policy.minio import is_same_text
 from tests.minio.migration.world import PUBLIC, bucket_policy, statement
 
 NAMED = {"Principal": {"AWS": "arn:aws:iam::000000000000:user/bob"}}
@@ -41,7 +42,7 @@ def test_what_is_not_a_policy_leaves_the_bucket_private(document: bytes, is_mini
 
 
 def test_the_order_of_actions_does_not_make_another_policy() -> None:
-    one, other, third = (json.dumps({"Action": each}) for each in (["a", "b"], ["b", "a"], ["a", "c"]))
+    one, other, third = (json.dumps({"Statement": [{"Action": each}]}) for each in (["a", "b"], ["b", "a"], ["a", "c"]))
     assert (is_same_text(one, other), is_same_text(one, third)) == (True, False)
 
 
