@@ -11,6 +11,7 @@ from functools import partial
 from typing import Final
 
 from mys3d import limits
+from mys3d.admin.transfer.import_fixes import fix_of
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.calls import PLACE, Body, Desk, Fields, call
@@ -21,7 +22,7 @@ from mys3d.minio.migration.iam_export import Export
 from mys3d.minio.migration.settings import SETTINGS, Wanted, wanted_of
 from mys3d.minio.zips import BadArchive, unpack
 from mys3d.model.declarations import Impact
-from mys3d.model.imports import BucketSetup, IamSetup
+from mys3d.model.imports import BucketSetup, IamSetup, Verdict
 from mys3d.model.names import BucketName
 from mys3d.operations.authoring import author_of
 from mys3d.policy.decide import Resource, admin_resource
@@ -66,7 +67,7 @@ async def import_iam(desk: Desk, request: ImportUsers) -> None:
     """
     failed = [entry for entry in await _import_users(desk, request) if entry.status is Status.LEFT_OUT]
     if failed:
-        reasons = listed(f"{entry.kind} {entry.name}: {str(entry.text).removesuffix('.')}" for entry in failed)
+        reasons = listed(f"{entry.kind} {entry.name}: {_with_fix(entry).removesuffix('.')}" for entry in failed)
         raise S3Error(errors.INVALID, f"Everything was imported except {reasons}.")
 
 
@@ -77,10 +78,14 @@ async def import_iam_v2(desk: Desk, request: ImportUsers) -> object:
     }
     for entry in await _import_users(desk, request):
         if entry.status is Status.LEFT_OUT:
-            answer["failed"][_ENTITIES[entry.kind]].append({"name": entry.name, "error": str(entry.text)})
+            answer["failed"][_ENTITIES[entry.kind]].append({"name": entry.name, "error": _with_fix(entry)})
         elif entry.status is not Status.NOTE:
             answer["added" if entry.status is Status.PENDING else "skipped"][_ENTITIES[entry.kind]].append(entry.name)
     return answer
+
+
+def _with_fix(entry: Entry) -> str:
+    return f"{entry.text} {fix_of(Verdict.LEFT_OUT, entry.text)}".rstrip()
 
 
 async def _import_users(desk: Desk, request: ImportUsers) -> list[Entry]:
@@ -191,7 +196,7 @@ def _status_of(entries: Iterable[Entry]) -> dict[str, object]:
     problems: dict[str, list[str]] = {}
     for entry in entries:
         field = _FIELDS.get(entry.kind, "")
-        problems.setdefault(field, []).extend([str(entry.text)] if entry.status is Status.LEFT_OUT else [])
+        problems.setdefault(field, []).extend([_with_fix(entry)] if entry.status is Status.LEFT_OUT else [])
     texts = {field: " ".join(each) for field, each in problems.items()}
     status: dict[str, object] = {"error": rest} if (rest := texts.pop("", "")) else {}
     return status | {field: {"isSet": True, **({"error": text} if text else {})} for field, text in texts.items()}

@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
-from mys3d.messages import Message
+from mys3d.messages import Message, verbatim
 from mys3d.model.declarations import Secrecy, hidden
 from mys3d.model.imports import Phase as ImportPhase
 from mys3d.model.imports import Totals as ImportTotals
@@ -74,6 +74,7 @@ class ImportFinding(msgspec.Struct, frozen=True):
     name: str
     text: Message
     bucket: str = ""
+    fix: Message = verbatim("")  # of what is left out or differs; empty: `text` names it
 
 
 class ImportFindings(msgspec.Struct, frozen=True):

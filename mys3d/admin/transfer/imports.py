@@ -23,6 +23,7 @@ from mys3d.admin.calls import (
 )
 from mys3d.admin.handlers import handles
 from mys3d.admin.transfer import import_control
+from mys3d.admin.transfer.import_fixes import fix_of
 from mys3d.admin.transfer.targets import mistake_in_authority
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
@@ -114,7 +115,10 @@ async def list_findings(ports: Ports, request: calls.ListImportFindings) -> Impo
     end = request.after + len(page)
     findings = []
     for each in page:
-        findings.append(ImportFinding(each.verdict, each.kind, each.name, recognize(each.text), each.bucket))
+        text = recognize(each.text)
+        findings.append(
+            ImportFinding(each.verdict, each.kind, each.name, text, each.bucket, fix_of(each.verdict, text))
+        )
         await trio.lowlevel.checkpoint()  # recognising a whole page at once would hold up other requests
     return ImportFindings(findings, end if page and end < job.findings_count else 0)
 

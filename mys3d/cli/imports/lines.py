@@ -102,6 +102,7 @@ def result_lines(job: ImportState, findings: Iterable[ImportFinding]) -> Iterato
     for finding in findings:
         is_difference = finding.verdict == Verdict.DIFFERENT
         yield f"  {'differs' if is_difference else 'note'}: {_finding(finding)}"
+        yield from (f"  {line}" for line in _fix(finding))
     verdict = counted(job.differences_count, "difference") if job.differences_count else "no differences"
     yield f"compared {counted(job.walk.versions, 'version')} with {source_words(job)}: {verdict}"
 
@@ -138,7 +139,9 @@ def _sections(findings: Iterable[ImportFinding], is_complete: bool) -> Iterator[
 
 
 def _listed(findings: list[ImportFinding]) -> Iterator[str]:
-    return map(_finding, findings)
+    for finding in findings:
+        yield _finding(finding)
+        yield from _fix(finding)
 
 
 def _summarised(findings: list[ImportFinding]) -> Iterator[str]:
@@ -153,12 +156,17 @@ def _summarised(findings: list[ImportFinding]) -> Iterator[str]:
         names = "".join(f", {_place(each)}" for each in others[: most - 1])
         more = f" and {len(others) + 1 - most:,} more" if len(others) >= most else ""
         yield _about(f"{_subject(first)}{names}{more}", first.text)
+        yield from _fix(first)
     if omitted_count := sum(map(len, of_objects[most:])):
         yield f"and {counted(omitted_count, 'more object')}; --dry-run lists them"
 
 
 def _finding(finding: ImportFinding) -> str:
     return _about(_subject(finding), finding.text)
+
+
+def _fix(finding: ImportFinding) -> list[str]:
+    return [] if finding.fix.is_empty else [f"  -> {finding.fix}"]
 
 
 def _about(subject: str, text: Message) -> str:
