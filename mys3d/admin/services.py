@@ -30,7 +30,7 @@ from mys3d.admin.topology import clock, cluster, disk_changes, members, survive,
 from mys3d.admin.topology.capacity import Configured
 from mys3d.admin.topology.disk_changes import UseData
 from mys3d.admin.topology.lock_rules import refuse_if_locked
-from mys3d.admin.transfer import backup, imports, replica_verification, replication, schedules, targets  # noqa: F401 # their handlers register themselves
+from mys3d.admin.transfer import backup, imports, replica_verification, replication, schedules, takeover, targets  # noqa: F401 # their handlers register themselves
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.duties.buckets.changed_keys import ChangedKeys

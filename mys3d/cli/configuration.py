@@ -27,7 +27,7 @@ from mys3d.config import (
 )
 from mys3d.config.portable import BY_NAME
 from mys3d.config.remembered import REMEMBERED_NAME
-from mys3d.config.sources import BESIDE_MINIO, DOTENV_NAME, TOML_NAME, Sources
+from mys3d.config.sources import BESIDE_MINIO, DOTENV_NAME, TAKEOVER_NAME, TOML_NAME, Sources
 from mys3d.model.names import parse_bucket_name
 from mys3d.node.machine_notes import Note
 from mys3d.node.mirror_lists import finding
@@ -148,6 +148,9 @@ def data_directory(flag: str | None, *, searches: bool = True) -> Path:
     if typed is not None and (held := held_place(typed.data, typed.state)):
         return held  # the full configuration needs a survey of all disks
     config = config_of({})
+    inner = config.data / BESIDE_MINIO
+    if os.path.exists(inner / TAKEOVER_NAME) and not os.path.exists(config.data / IDENTITY_NAME):
+        return best_place(inner, config.state)
     if "MYS3D_DEFAULT_DATA" in os.environ:
         return _data_in_image(config)
     node = only_node(config, Exit.NOT_FOUND) if searches else None

@@ -13,7 +13,7 @@ GROUPS: Final = {
         "console, env, profile": "Open the console; set up S3 clients or remote use",
         "status": "Show health, space, problems and what may fail",
         "dev": "Try a cluster of three nodes on this machine",
-        "server, service": "Run a node as `minio server` does; start it at boot",
+        "server, takeover, service": "Run as `minio server`, on its volume, or at boot",
     },
     "Buckets and objects": {
         "bucket, usage, quota": "Manage buckets; show and limit their size",

@@ -81,6 +81,7 @@ COMMANDS: Final = {
     "audit": ("mys3d.cli.access.audit", "audit", "Say who changed, deleted or was refused what."),
     "trace": ("mys3d.cli.access.trace", "trace", "Show each request to S3 when it has ended."),
     "import": ("mys3d.cli.imports.commands", "import_command", "Copy a MinIO or another S3 store into this cluster."),
+    "takeover": ("mys3d.cli.takeover.commands", "takeover", "Look after the MinIO volume that a node has taken over."),
     "replicate": ("mys3d.cli.buckets.replication", "replicate", "Keep a copy of a bucket in another store."),
     "bench": ("mys3d.cli.bench.commands", "bench", "Measure this cluster, and other S3 stores beside it."),
     "backup": ("mys3d.cli.backup.commands", "backup", "Copy the whole cluster elsewhere while it serves."),

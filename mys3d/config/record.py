@@ -148,6 +148,7 @@ class NodeConfig:
     named: tuple[Path, Path] | None = None  # the configured `data` and `registry_path`, while a mirror stands in
     given: tuple[Path, ...] = ()  # the directories that the operator named, unlike remembered ones; empty: all
     accepted_loss: int = 0  # the operator's word: start although the disks may be older than the list of this number
+    has_takeover: bool = False  # `data` lies in a volume of MinIO, which the node takes over or has taken over
     is_data_named: bool = True  # False: no directory was given, `data` is the default
     peer_hints: tuple[str, ...] = ()  # where other members may listen, when all have moved; host:port each
     remembered: Mapping[str, object] = field(

@@ -18,6 +18,7 @@ from mys3d.config.saved_text import decode, why_not_text
 TOML_NAME: Final = "cluster.toml"
 DATA_NAME: Final = "mys3d-data"
 BESIDE_MINIO: Final = ".mys3d"  # the node's directory on a disk that MinIO uses too, as the manual names it
+TAKEOVER_NAME: Final = "takeover.json"  # in that directory, if the node has taken over the volume around it
 DOTENV_NAME: Final = ".env"
 IDENTITY_NAME: Final = "identity"
 IDENTITY_MARK: Final = {1: 2}  # its format in releases before 0.14, and ours, which they refuse

@@ -128,6 +128,7 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         disk=_with_mount_points(usage, labels),
         disk_labels=labels,
         compatibility=ports.compatibility,
+        takeover=ports.takeover().state,
         blobs_missing=missing.blobs_missing,
         reconciling=missing.reconciling,
         version=__version__,

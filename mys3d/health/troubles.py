@@ -15,6 +15,7 @@ class Trouble:
 
     # This node is not ready.
     STARTING: Final = Message("troubles.starting")
+    TAKING_OVER: Final = Message("troubles.taking-over")
     STOPPING: Final = Message("troubles.stopping")
     UNKNOWN_CLUSTER: Final = Message("troubles.unknown-cluster")
 

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 import structlog
+import trio
 from msgspec.structs import replace
 
 from mys3d import limits
@@ -37,6 +38,7 @@ class Importing:
     def __init__(self, ports: Ports, services: Services, opener: OpenSource | None = None) -> None:
         self._ports, self._services, self._open = ports, services, opener
         self._pause_seconds = limits.import_retry_seconds
+        self.turn: Final = trio.Lock()  # while another task holds it, no job is taken up
         changes = (BeginImport, ConfirmImport, FinishImport)
         self.duty: Final = Duty(ports, "import", self.look, self._rest_seconds, changes=changes)
         ports.registry.on_replaced(self.duty.wake)
@@ -62,7 +64,9 @@ class Importing:
             await self._forget()
         if self._own_job() is not None:
             await self._ports.registry.barrier()
-        if (job := self._own_job()) is None:
+        async with self.turn:
+            job = self._own_job()
+        if job is None:
             return
         progress = Progress(self._ports, job)
         try:

@@ -11,16 +11,23 @@ from mys3d.importer.source import NULL, Details, SourceVersion
 from mys3d.messages import Message
 from mys3d.model.locks import Lock
 from mys3d.model.names import Instant, VersionId
-from mys3d.model.objects import Version
-from mys3d.registry.imported import NO_VERSION, LocalKey, digest, is_untouched
+from mys3d.model.objects import Content, Version
+from mys3d.registry.imported import NO_VERSION, LocalKey, digest, is_untouched, state_of
 
 PLACEHOLDER: Final = digest("placeholder")  # the stamp of a delete marker in place of an unreadable current version
+_STATE_OF_MARKER: Final = state_of(Content(""), None)
 
 
 def stamp_of(version: SourceVersion) -> bytes:
     if version.is_marker:
         return digest(version.id, version.modified_at)
     return digest(version.id, version.modified_at, version.size, version.etag)
+
+
+def fingerprint_of(version: SourceVersion) -> bytes:
+    """The stamp and the state that the ledger has of an imported copy of this version."""
+    details = version.details
+    return stamp_of(version) + (state_of(details.content, details.lock) if details else _STATE_OF_MARKER)
 
 
 class Matching:

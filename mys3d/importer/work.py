@@ -1,6 +1,7 @@
 """Connects an import to its source, runs it, and saves its progress meanwhile."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -15,10 +16,11 @@ from mys3d.importer.job import Job
 from mys3d.importer.live.store import open_store
 from mys3d.importer.progress import Progress, shortened
 from mys3d.importer.setup import Setup
-from mys3d.importer.source import OpenSource, Source
+from mys3d.importer.source import OpenSource, Source, Unusable
 from mys3d.importer.transfer import Transfers
 from mys3d.importer.volume.reader import open_volume
 from mys3d.importer.walk import first_of
+from mys3d.messages import Message
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.ports import Ports
 from mys3d.remote.address import Address, Credentials
@@ -30,8 +32,19 @@ OwnJob = Callable[[], Import | None]  # the job that this node has to run now
 
 async def open_source(ports: Ports, options: Options, address: Address, credentials: Credentials) -> Source:
     if options.node:
+        takeover = ports.takeover()
+        await takeover.refresh()
+        if (state := takeover.state) and not state.can_go_back and not (options.keeps_deleted or options.only_compares):
+            await trio.to_thread.run_sync(_refuse_same, Path(options.address), Path(state.path))
         return await open_volume(ports, Path(options.address))
     return await open_store(ports, address, credentials)
+
+
+def _refuse_same(source: Path, emptied: Path) -> None:
+    """What is missing in a volume whose files we have deleted was not deleted by a client. Raises Unusable."""
+    with suppress(OSError):  # opening the source reports it
+        if source.samefile(emptied):
+            raise Unusable(Message("takeover.files-deleted", path=source))
 
 
 async def run_import(ports: Ports, services: Services, opener: OpenSource, progress: Progress, own_job: OwnJob) -> None:

@@ -23,3 +23,10 @@ minio_loop_bytes_max: Final = MIB // 8  # The largest data that is hashed on the
 minio_uploads_max: Final = 10_000  # Unfinished uploads that are counted.
 # A volume that changed within this time may be in use: a running MinIO writes to its volume about once a minute.
 minio_quiet_seconds: Final = 180
+# How long a takeover watches a volume after MinIO's last write. Since 2023 an idle MinIO writes every 15 s.
+minio_heartbeat_seconds: Final = 20.0
+takeover_poll_seconds: Final = 0.2  # The interval at which a takeover looks at its import, and for a running MinIO.
+takeover_first_line_seconds: Final = 3.0  # The time until the log has the first line of its progress.
+takeover_look_seconds: Final = 60.0  # The interval at which a node that serves looks whether MinIO has run.
+takeover_node_bytes: Final = 16 * MIB  # The space that a takeover counts for the files of an empty node.
+takeover_changes_max: Final = 20  # Changes in MinIO that a refusal or a plan lists.

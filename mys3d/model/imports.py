@@ -174,3 +174,17 @@ class IamSetup(msgspec.Struct, frozen=True):
 
     def __repr__(self) -> str:
         return f"IamSetup({sorted(self.files)})"
+
+
+class TakeoverState(msgspec.Struct, frozen=True):
+    """The volume of a MinIO on which a node runs."""
+
+    path: str
+    is_complete: bool  # False: the node does not serve yet
+    began_at: int
+    job: int  # the id of its import; 0: that has not begun
+    is_accepted: bool  # an operator has accepted the differences of that import
+    minio_bytes: int  # about what MinIO's objects still take
+    can_go_back: bool  # none of MinIO's files was deleted
+    has_copied_files: bool  # there may be files of MinIO that can be deleted
+    has_minio_run: bool  # since the node started

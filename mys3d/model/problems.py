@@ -90,6 +90,7 @@ class Kind(enum.StrEnum):
     RESTORE_BLOCKED = "restore-blocked"
     IMPORT_BLOCKED = "import-blocked"
     IMPORT_UNCONFIRMED = "import-unconfirmed"
+    MINIO_RAN = "minio-ran"
     IMPORT_DIFFERS = "import-differs"
     LIFECYCLE_PAUSED = "lifecycle-paused"
     BACKUP_FAILS = "backup-fails"

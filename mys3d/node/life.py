@@ -44,45 +44,31 @@ from mys3d.console.frame.reach import probe_routes
 from mys3d.console.routes import console_routes
 from mys3d.disks import devices
 from mys3d.duties.buckets.access_logs import AccessLogs
-from mys3d.duties.buckets.backups import ScheduledBackups
 from mys3d.duties.buckets.changed_keys import ChangedKeys
-from mys3d.duties.buckets.counting import counting
 from mys3d.duties.buckets.inventories import inventories
 from mys3d.duties.buckets.lifecycle import lifecycle
-from mys3d.duties.buckets.restores import restoring
-from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
-from mys3d.duties.buckets.trash import emptying_trash
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.duties.clock import Timekeeping
 from mys3d.duties.duty import Duty, run_duties
 from mys3d.duties.erasure.conversion import Conversion
-from mys3d.duties.erasure.planner import ShardPlanning
 from mys3d.duties.events.delivery import Events
 from mys3d.duties.gc.collector import Collector, Epochs
 from mys3d.duties.gc.emptying import Emptying
-from mys3d.duties.gc.reaping import reaping
 from mys3d.duties.gc.reclaim import Reclaimer
-from mys3d.duties.gc.snapshot_sweeping import sweeping
 from mys3d.duties.membership.changes import Membership
 from mys3d.duties.membership.full_nodes import full_nodes
 from mys3d.duties.membership.key_rotation import rotation
-from mys3d.duties.membership.single_machine import CatchUp, SingleWriter
 from mys3d.duties.monitoring.alerts import QUESTION, Alerts
 from mys3d.duties.monitoring.chart_file import ChartFile
 from mys3d.duties.monitoring.disk_forecast import Filling
 from mys3d.duties.monitoring.key_uses import KeyUses
 from mys3d.duties.monitoring.node_warnings import (
-    KeyServerProbe,
     Served,
     certificates,
-    coding_library,
-    identity_providers,
 )
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.duties.monitoring.registry_comparison import Comparison
-from mys3d.duties.monitoring.registry_warnings import Watchlist
 from mys3d.duties.monitoring.request_history import History
-from mys3d.duties.monitoring.time_zones import TimeZones
 from mys3d.duties.monitoring.usage import Usage
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.disk_check import DiskCheck
@@ -97,6 +83,7 @@ from mys3d.health.recent_space import RecentSpace
 from mys3d.health.reports import collect_reports
 from mys3d.iam.front import serve
 from mys3d.importer.duty import Importing
+from mys3d.importer.takeover.run import Takeover
 from mys3d.messages import Message
 from mys3d.minio.bearer import scraper
 from mys3d.minio.front import serve as serve_minio
@@ -104,7 +91,7 @@ from mys3d.minio.metrics import PAGES
 from mys3d.model.access import Authority
 from mys3d.model.admin_calls import RUN_BYTES
 from mys3d.model.names import NodeId
-from mys3d.node import minio_access
+from mys3d.node import duty_lists, minio_access
 from mys3d.node.backup_processes import BackupProcesses, Directories
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
@@ -140,11 +127,13 @@ from mys3d.ports.downloads import Downloads
 from mys3d.registry import queries
 from mys3d.runtime.buffers import Buffers
 from mys3d.web import admin_keys, in_flight
+from mys3d.web import takeover as takeover_front
 from mys3d.web.admin_guard import Guard
 from mys3d.web.app import admin_app, s3_app
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.client import HttpClient
 from mys3d.web.forwarded import Proxies
+from mys3d.web.health import Health
 from mys3d.web.metrics import Scrape
 from mys3d.web.minio_metrics import MinioScrape
 from mys3d.web.relay import relay
@@ -199,7 +188,7 @@ class Node:
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
         bare = replace(bare, shards=blobs.shards, order=blobs.order, downloads=Downloads(buffers=self.buffers))
         blobs.is_quiet, self.network.is_quiet = Quiet(bare), self._may_ping_less
-        bare = replace(bare, is_quiet=blobs.is_quiet)
+        bare = replace(bare, is_quiet=blobs.is_quiet, takeover=lambda: self.takeover)
         self.marking = Marking(bare, metadata, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
@@ -233,7 +222,7 @@ class Node:
         self.listeners.follow(ports.registry)
         self._make_collectors()
         self.membership = Membership(self.ports, self.missing)
-        self.replicator = Replicator(self.ports, self.keys.vault)
+        self._make_transfers()
         self.timekeeping = Timekeeping(ports)
         self.duties, self.outward_duties = self._background(), self._outward()
         service = Service(ports, self.missing, self.scrub, self.reclaimer.answering(self._tell))
@@ -260,6 +249,13 @@ class Node:
         """Make what frees the space of deleted blobs."""
         self.collector = Collector(self.ports, self.missing)
         self.reclaimer = Reclaimer(self.ports, self.collector, self._busy_seconds)
+
+    def _make_transfers(self) -> None:
+        """Make what copies objects to and from other stores."""
+        self.replicator = Replicator(self.ports, self.keys.vault)
+        self.importing = Importing(self.ports, self._services())
+        folder = self.config.named_data if self.config.has_takeover else None
+        self.takeover: Takeover = Takeover(self.ports, self.importing, folder)
 
     def _watch(self) -> None:
         """Make what finds warnings, and what sends problems."""
@@ -340,15 +336,9 @@ class Node:
             DiskCheck(self.ports).duty,
             full_nodes(self.ports),
             *self.membership.duties,
-            ShardPlanning(self.ports).duty,
-            SingleWriter(self.ports).duty,
-            CatchUp(self.ports, self.missing).duty,
-            counting(self.ports),
-            reaping(self.ports),
-            emptying_trash(self.ports),
-            restoring(self.ports, self.keys.vault),
-            sweeping(self.ports),
-            Importing(self.ports, self._services()).duty,
+            *duty_lists.of_registry(self.ports, self.missing, self.keys.vault),
+            self.importing.duty,
+            *self.takeover.duties,
             self.key_uses.duty(self.ports),
             self.usage.duty,
             self.access_logs.duty(self.ports, self.own_budget, self.keys.vault),
@@ -364,13 +354,7 @@ class Node:
             self.host_checks.duty,
             self.expiry,
             self.timekeeping.duty,
-            TimeZones(self.ports).duty,
-            KeyServerProbe(self.ports).duty,
-            coding_library(self.ports),
-            identity_providers(self.ports, self.issuers),
-            SnapshotSchedules(self.ports).duty,
-            Watchlist(self.ports).duty,
-            ScheduledBackups(self.ports, self.keys.vault).duty,
+            *duty_lists.of_schedules(self.ports, self.issuers, self.keys.vault),
             self.alerts.duty,
         ]
 
@@ -382,6 +366,7 @@ class Node:
         async with aclosing(self.http), trio.open_nursery() as drivers:
             await self.scrub.remember()  # before a peer can ask for it
             await self.labelling.restore()
+            await self.takeover.restore()
             note = NoteFile(self.files, CHARTS_FILE)
             charts = ChartFile(self.history, self.usage.trends, note.load, note.save)
             await charts.restore()
@@ -471,6 +456,10 @@ class Node:
             await later.start(add_webhooks, config.webhooks, self.ports, self.keys.vault)
             self.begun.set()
             bound = await is_open.receive()
+            if self.takeover.is_pending:  # the next run serves, so no part of this one has to change its answers
+                await self.takeover.complete(self._admin_services())
+                self.restart()
+                return
             log.info("ready", node=self.identity.node, s3=bound.s3, admin=bound.admin)
             if on_ready is not None:
                 on_ready(RunningNode(name, self.identity.node, bound, greeting(self.ports), self.metadata.config.data))
@@ -478,7 +467,7 @@ class Node:
     async def _front(self, *, task_status: trio.TaskStatus[Bound]) -> None:
         """The S3 port and the admin port."""
         config, services = self.config, self._services()
-        health = Verdicts(self.ports, self.missing, self.scrub, self.begun, self.announced, self.stop).health()
+        health = self._health()
         signpost = Signpost(founding.console_of(config), config.admin_endpoint)
         status = partial(own_status, self.ports, self.missing, self.scrub)
         stored, newest = lambda: self.acquaintances.identity.cluster_key, lambda: self.keys.cluster_key
@@ -499,7 +488,7 @@ class Node:
         await self._load_certificates()
         await serve_front(
             s3_app(
-                front,
+                takeover_front.refuse if self.takeover.is_pending else front,
                 health,
                 signpost,
                 config.domains,
@@ -529,6 +518,10 @@ class Node:
             task_status=task_status,
         )
 
+    def _health(self) -> Health:
+        health = Verdicts(self.ports, self.missing, self.scrub, self.begun, self.announced, self.stop).health()
+        return takeover_front.unready(health) if self.takeover.is_pending else health
+
     async def _load_certificates(self) -> None:
         self.certificates["s3"] = await checked_certificate(self.config.certificate)
         # The node's own certificate never changes, and the mirror that it is read from may fail later.
@@ -547,7 +540,7 @@ class Node:
         )
 
     def _gateways(self, services: Services) -> Pool | None:
-        if self.config.gateways == 0 or not machine.IS_SUPPORTED:
+        if self.config.gateways == 0 or not machine.IS_SUPPORTED or self.takeover.is_pending:
             return None
         parts = Parts(self.ports, services, self.audit, self.recent, self.blobs)
         self.pool = Pool(self.config, parts, self.store)

@@ -55,6 +55,7 @@ from mys3d.ports.status import Mirror as Mirror
 from mys3d.ports.status import Mirrors as Mirrors
 from mys3d.ports.status import NodeStatus as NodeStatus
 from mys3d.ports.status import RaftStatus as RaftStatus
+from mys3d.ports.takeover import NoTakenVolume, TakenVolume
 from mys3d.ports.wire import SnapshotFile as SnapshotFile
 from mys3d.ports.wire import SnapshotOffer as SnapshotOffer
 from mys3d.ports.wire import Wire as Wire
@@ -559,6 +560,7 @@ class Ports:
     coding: CodingStatus = field(default_factory=CodingStatus)
     mirrors: Callable[[], Mirrors] = Mirrors
     disk_labels: Callable[[DiskUsage], dict[str, DiskLabel]] = lambda _: {}  # as `NodeStatus.disk_labels`
+    takeover: Callable[[], TakenVolume] = NoTakenVolume
     is_quiet: Callable[[], bool] = bool  # True: outside the maintenance window, and no command was applied lately
     duties: dict[str, Work] = field(default_factory=dict)  # by name
     warnings: Warnings = field(default_factory=Warnings)

@@ -11,6 +11,7 @@ from mys3d.config.minio_compatibility import Compatibility
 from mys3d.disks.labels import DiskLabel
 from mys3d.model.body import Unfound
 from mys3d.model.directories import DirectoryUsage, DiskCopies
+from mys3d.model.imports import TakeoverState
 from mys3d.model.members import Member, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.model.problems import Problem
@@ -123,3 +124,4 @@ class NodeStatus:
     clock_offset_ms: int = 0  # as `Reading.offset_ms`
     disk_labels: dict[str, DiskLabel] = field(default_factory=dict)  # by the path of a directory, when it last worked
     compatibility: Compatibility | None = None  # as `Ports.compatibility`; None: of an older version
+    takeover: TakeoverState | None = None  # None: this node has not taken over a volume

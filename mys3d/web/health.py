@@ -17,6 +17,7 @@ from mys3d.messages import Message
 from mys3d.messages.wire import as_sentence
 
 HEALTH_PATH = "/_mys3d/health"
+_LOOPBACK: Final = ("127.0.0.1", "::1", "::ffff:127.0.0.1")
 MINIO_PATHS: Final = frozenset(
     f"/minio/health/{name}".encode() for name in ("live", "ready", "cluster", "cluster/read")
 )
@@ -42,6 +43,7 @@ class Health(msgspec.Struct, frozen=True):
     stop: Check  # it may be stopped now: reads and writes continue without it
     writes: Check  # writes are accepted, though copies may be missing
     drained: Check  # it has neither a vote nor a copy that others need, and is not to get any
+    local_live: Check | None = None  # in place of `live` at MinIO's address, for callers on loopback
 
 
 def health_routes(health: Health) -> Blueprint:
@@ -62,7 +64,8 @@ def minio_health_routes(health: Health) -> Blueprint:
 
     @routes.get("/live")
     async def live() -> Response:
-        return _as_minio(await health.live())
+        local_live = health.local_live if request.remote_addr in _LOOPBACK else None
+        return _as_minio(await (local_live or health.live)())
 
     @routes.get("/ready")
     async def ready() -> Response:

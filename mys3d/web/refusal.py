@@ -17,9 +17,9 @@ from mys3d.web.head import BadHead
 _LATER: Final = "1"  # seconds, of Retry-After
 
 
-def slow_down(request: Request, why: str) -> Response:
-    """Return the answer to a request that waited too long for its turn: nothing was done, and a retry is safe."""
-    shown = S3Error("SlowDown", why)
+def slow_down(request: Request, why: str, code: str = "SlowDown") -> Response:
+    """Return the answer to a request that cannot be served now: nothing was done, and a retry is safe."""
+    shown = S3Error(code, why)
     headers = [(b"retry-after", _LATER.encode()), (b"x-amz-request-id", request.id.encode()), (b"server", b"mys3d")]
     if request.method == "HEAD":  # RFC 9110, 9.3.2: no content, whatever the status
         return Response(errors.status_of(shown), headers)

@@ -94,6 +94,7 @@ _SECTIONS: Final = {
     "targets": "Event and replication targets",
     "replication": "Replication",
     "imports": "Imports",
+    "takeover": "The takeover of a MinIO volume",
     "encryption": "Encryption keys",
     "activity": "Audit log and activity",
     "alerts": "Alerts",

@@ -29,6 +29,7 @@ from mys3d.admin.calls.access import *
 from mys3d.admin.calls.targets import *
 from mys3d.admin.calls.replication import *
 from mys3d.admin.calls.imports import *
+from mys3d.admin.calls.takeover import *
 from mys3d.admin.calls.encryption import *
 from mys3d.admin.calls.activity import *
 from mys3d.admin.calls.alerts import *

@@ -10,6 +10,7 @@ from mys3d.admin.calls.table import Request, Right, call
 from mys3d.messages import Message, verbatim
 from mys3d.model.declarations import Secrecy, hidden
 from mys3d.model.imports import Phase as ImportPhase
+from mys3d.model.imports import TakeoverState
 from mys3d.model.imports import Totals as ImportTotals
 from mys3d.model.imports import Verdict as ImportVerdict
 from mys3d.model.problems import Problem
@@ -60,6 +61,7 @@ class ImportState(msgspec.Struct, frozen=True):
 class ImportStatus(msgspec.Struct, frozen=True):
     job: ImportState | None  # None: there was no import since the last `import-finish`
     paused_buckets: list[str]  # whose lifecycle rules stay paused; empty while an import is running
+    takeover: TakeoverState | None = None  # None: it is not the import of a takeover on the node that answers
 
 
 class ImportKeyCheck(msgspec.Struct, frozen=True):

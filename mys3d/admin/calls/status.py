@@ -14,6 +14,7 @@ from mys3d.health.states import CodingState, DiskState, MoveProgress, NodeCoding
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize_error
 from mys3d.model.directories import DirectoryUsage, DiskCopies
+from mys3d.model.imports import TakeoverState
 from mys3d.model.members import SingleCopies
 from mys3d.model.problems import Problem
 from mys3d.model.scrub import ScrubReport
@@ -115,6 +116,7 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     coding: CodingState | None = None  # None: erasure coding is off, and no blob is coded
     window: WindowState | None = None  # None: there is no maintenance window, and none is suggested
     disk_removal: StorageProgress | None = None  # of the nodes that are removing a disk; None: none is
+    takeover: TakeoverState | None = None  # None: no node that answers has taken over a volume of MinIO
 
     @property
     def is_assessed(self) -> bool:

@@ -39,6 +39,7 @@ from mys3d.health.redundancy import has_doubtful_drives, mirrored_count, staying
 from mys3d.health.reports import Reports, collect_reports, machines_survived, tolerance_of
 from mys3d.health.space import space_of
 from mys3d.health.states import Tolerance, mount_name
+from mys3d.health.takeover_problems import takeover_among, with_takeover
 from mys3d.health.troubles import Trouble
 from mys3d.health.window import window_state
 from mys3d.messages import Message
@@ -61,6 +62,8 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
     view, now, layout = ports.registry.view(), ports.clock.now(), reports.layout
     cluster, to_upgrade, job = queries.cluster(view), levels.behind(view), imports.current(view)
     assert cluster is not None, "there are no reports without a cluster"
+    takeover = takeover_among(reports.answers.values())
+    of_import = with_takeover(of_import, takeover, job)
     problems = problems_of(reports, now, prospects, away_count) + cluster_warnings(ports) + of_import
     troubles, tolerance = troubles_of(reports, problems), tolerance_of(reports)
     if to_upgrade:
@@ -89,6 +92,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         coding=reports.coding,
         window=window_state(reports, now),
         disk_removal=removal_progress(reports),
+        takeover=takeover,
     )
 
 

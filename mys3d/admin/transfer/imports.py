@@ -33,6 +33,7 @@ from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.health.import_problems import obstacle_of, paused_buckets
 from mys3d.health.reports import Reports, collect_reports
 from mys3d.health.space import needed_bytes, usable_bytes
+from mys3d.health.takeover_problems import takeover_among
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
@@ -103,7 +104,9 @@ async def show_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Imp
         return ImportStatus(None, await paused_buckets(ports))
     needs_reports = job.phase is Phase.PLANNED or _may_lack_its_node(job, ports)  # too costly for each poll
     reports = await collect_reports(ports, missing, scrub) if needs_reports else None
-    return ImportStatus(state_of(ports.registry.view(), job, reports), await paused_buckets(ports))
+    takeover = ports.takeover().state
+    own = takeover if takeover is not None and takeover.job == job.id else None
+    return ImportStatus(state_of(ports.registry.view(), job, reports), await paused_buckets(ports), own)
 
 
 @handles(calls.ListImportFindings)
@@ -136,6 +139,10 @@ async def cancel_import(
 
 @handles(calls.FinishImport)
 async def finish_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ImportStatus:
+    await ports.takeover().refresh()
+    takeover = takeover_among((await collect_reports(ports, missing, scrub)).answers.values())
+    if takeover is not None and (takeover.has_copied_files or not takeover.is_complete):
+        raise _refusal(Message("takeover.needs-records", path=takeover.path))
     await import_control.finish(ports)
     return await show_import(ports, missing, scrub)
 

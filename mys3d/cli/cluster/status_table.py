@@ -21,10 +21,11 @@ from mys3d.admin.calls import (
 )
 from mys3d.admin.monitoring.plain_problems import PlainProblem, drive_names, plain_problems
 from mys3d.admin.monitoring.summary import MountedDisk, Summary, by_name, summary_of
+from mys3d.admin.transfer.import_progress import progress_line
 from mys3d.cli.backup.lines import summary_line
 from mys3d.cli.buckets.targets import backlog_line
 from mys3d.cli.cluster.scrub import summary
-from mys3d.cli.imports.lines import progress_line, source_words
+from mys3d.cli.imports.lines import source_words, takeover_line
 from mys3d.cli.output import escape, rich_text
 from mys3d.cli.suggestions import with_data
 from mys3d.health.states import DiskState
@@ -245,7 +246,9 @@ def waiting_lines(progress: StorageProgress) -> list[str]:
 
 def _import(status: ClusterStatus) -> list[Text]:
     job = status.running_import
-    return [] if job is None else [rich_text(f"import from {source_words(job)}, {progress_line(job)}")]
+    running = [] if job is None else [rich_text(f"import from {source_words(job)}, {progress_line(job)}")]
+    is_shown = (takeover := status.takeover) is not None and (takeover.minio_bytes or not takeover.is_complete)
+    return [*running, *([_copyable(with_data(takeover_line(takeover)))] if takeover and is_shown else [])]
 
 
 def _space(status: ClusterStatus) -> list[Text]:

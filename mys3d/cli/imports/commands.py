@@ -5,7 +5,7 @@ it. Exit code 0 of a command that watched it to its end means that the compariso
 """
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeVar
@@ -15,7 +15,8 @@ from msgspec.structs import asdict, replace
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.calls import ImportFinding, ImportState, ImportStatus
+from mys3d.admin.calls import ImportFinding, ImportFindings, ImportState, ImportStatus
+from mys3d.admin.transfer.import_progress import Pace, progress_line, share_done
 from mys3d.cli.calling import (
     confirm,
     confirm_plan,
@@ -27,13 +28,11 @@ from mys3d.cli.configuration import admin_access
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.following import Job, Running, follow, leaving_it_running, retry_unreachable
 from mys3d.cli.imports.lines import (
-    Pace,
     next_steps,
     plan_lines,
-    progress_line,
     result_lines,
-    share_done,
     source_words,
+    takeover_line,
 )
 from mys3d.cli.imports.source import request_for, with_keys
 from mys3d.cli.output import echo, echo_result, json_of, json_option
@@ -220,7 +219,7 @@ def _carry_out(run: Run, status: ImportStatus, hint: str = "") -> None:
 def _decide(run: Run, status: ImportStatus) -> ImportStatus:
     """Show the plan, and confirm it. Otherwise it is cancelled, so that the cluster does not keep the source's keys."""
     job = _job_of(status)
-    findings, is_refused = [*_findings(run, job)], not (job.space is None or job.space.fits or run.ignore_space)
+    findings, is_refused = [*findings_of(run.call, job)], not (job.space is None or job.space.fits or run.ignore_space)
     if run.as_json and (run.dry_run or is_refused):
         echo(json_of(asdict(status) | {"findings": findings}))
     else:
@@ -297,14 +296,15 @@ def _conclude(run: Run, status: ImportStatus, hint: str = "") -> None:
 
 def _report(run: Run, status: ImportStatus) -> None:
     job = status.job
-    findings = _findings(run, job) if job is not None and job.phase in (Phase.PLANNED, Phase.DONE) else iter(())
+    findings = findings_of(run.call, job) if job is not None and job.phase in (Phase.PLANNED, Phase.DONE) else iter(())
     if run.as_json:
         echo(json_of(asdict(status) | {"findings": [*findings]}))
         return
     for line in ["no import was found"] if job is None else _state_lines(job, findings):
         echo(line)
     if job is None or job.phase.has_ended:
-        echo(*next_steps(job, len(status.paused_buckets)))
+        takeover = status.takeover
+        echo(*[with_data(takeover_line(takeover))] if takeover else next_steps(job, len(status.paused_buckets)))
 
 
 def _state_lines(job: ImportState, findings: Iterator[ImportFinding]) -> Iterator[str]:
@@ -329,10 +329,10 @@ def _problem_lines(problem: Problem) -> tuple[str, ...]:
     return f"  {problem.text}", f"    -> {with_data(str(problem.remedy))}"
 
 
-def _findings(run: Run, job: ImportState) -> Iterator[ImportFinding]:
+def findings_of(ask: Callable[[calls.ListImportFindings], ImportFindings], job: ImportState) -> Iterator[ImportFinding]:
     after = 0
     while True:
-        page = run.call(calls.ListImportFindings(job.id, after))
+        page = ask(calls.ListImportFindings(job.id, after))
         yield from page.findings
         if not (after := page.after):
             return

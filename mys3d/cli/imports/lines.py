@@ -1,76 +1,20 @@
-"""The plan, the progress and the result of an import, as text.
+"""The plan and the result of an import, as text.
 
 Invariant: names and sentences of the source are never part of a suggested command.
 """
 
-from collections import defaultdict, deque
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
 from mys3d import limits
-from mys3d.admin.calls import ImportCounts, ImportFinding, ImportState
+from mys3d.admin.calls import ImportFinding, ImportState
 from mys3d.cli.suggestions import with_data
 from mys3d.messages import Message, verbatim
-from mys3d.messages.units import counted, size, span
-from mys3d.model.imports import Phase, Verdict
+from mys3d.messages.units import counted, size
+from mys3d.model.imports import Phase, TakeoverState, Verdict
 
 _HEADINGS: Final = {Verdict.INCLUDED: "comes along", Verdict.LEFT_OUT: "does not come along", Verdict.NOTE: "notes"}
-
-
-class Pace:
-    """The rate and the remaining time of the current walk, from its progress in the last minute."""
-
-    def __init__(self) -> None:
-        self._samples: Final[deque[tuple[float, ImportState]]] = deque()
-
-    def add(self, now: float, job: ImportState) -> None:
-        samples = self._samples
-        if samples and _walk_of(samples[-1][1]) != _walk_of(job):
-            samples.clear()
-        samples.append((now, job))
-        while len(samples) > 2 and now - samples[1][0] > limits.import_rate_seconds:
-            samples.popleft()
-
-    def words(self) -> str:
-        """Empty until the walk has made progress."""
-        (began, first), (now, job) = self._samples[0], self._samples[-1]
-        gained = _work(job, job.walk) - _work(job, first.walk)
-        if gained <= 0 or now <= began:
-            return ""
-        seconds, copied_bytes = now - began, job.walk.copied_bytes - first.walk.copied_bytes
-        words = f"; {(job.walk.versions - first.walk.versions) / seconds:,.0f} versions/s"
-        if _is_first_pass(job) and copied_bytes > 0:
-            copied_count = job.walk.copied_versions - first.walk.copied_versions
-            words = f"; {size(round(copied_bytes / seconds))}/s, {copied_count / seconds:,.0f} versions/s"
-        left = _work(job, job.plan) - _work(job, job.walk)
-        if job.phase == Phase.PLANNING or left <= 0:
-            return words
-        return f"{words}, about {span(left * seconds / gained)} left"
-
-
-def progress_line(job: ImportState) -> str:
-    """Of an import that is running."""
-    walk, plan = job.walk, job.plan
-    if job.phase == Phase.PLANNING:
-        return f"planning: {counted(walk.versions, 'version')} listed, {size(walk.bytes)}"
-    if job.phase == Phase.COMPARING:
-        return f"comparing: {_share(walk.versions, plan.versions)}"
-    if not _is_first_pass(job):
-        checked = f"{_share(walk.versions, plan.versions)} checked for changes"
-        return f"pass {job.pass_number}: {checked}, {walk.copied_versions:,} copied"
-    percent = min(99, 100 * _work(job, walk) // max(1, _work(job, plan)))
-    of_bytes = f" of {size(plan.copied_bytes)}" if walk.copied_bytes <= plan.copied_bytes else ""
-    versions = _share(walk.copied_versions, plan.copied_versions)
-    return f"copying: {percent} %, {versions}, {size(walk.copied_bytes)}{of_bytes}"
-
-
-def share_done(job: ImportState) -> float | None:
-    """Of the phase or pass that is running. None: the size of the source is not known yet."""
-    if job.phase == Phase.PLANNING:
-        return None
-    if job.phase == Phase.COMPARING:
-        return job.walk.versions / max(1, job.plan.versions)
-    return _work(job, job.walk) / max(1, _work(job, job.plan))
 
 
 def plan_lines(job: ImportState, findings: Iterable[ImportFinding], *, is_complete: bool) -> Iterator[str]:
@@ -121,6 +65,15 @@ def next_steps(job: ImportState | None, paused_count: int) -> Iterator[str]:
     if not job.only_compares:
         yield with_data("an import turns on no trash, unlike the console for its new buckets: `mys3d trash on BUCKET`")
     yield with_data("when you will not import from this source again: mys3d import finish")
+
+
+def takeover_line(state: TakeoverState) -> str:
+    if not state.is_complete:
+        return f"takeover of {state.path}: not complete, so S3 gets 503; see `mys3d import status`"
+    left = f"MinIO's objects still take about {size(state.minio_bytes)}" if state.minio_bytes else "complete"
+    way_back = "; MinIO would show them as they were at the takeover" * (state.can_go_back and state.minio_bytes > 0)
+    deleting = "; to delete them: mys3d takeover delete-files" * (state.has_copied_files and state.minio_bytes > 0)
+    return f"takeover of {state.path}: {left}{way_back}{deleting}"
 
 
 def source_words(job: ImportState) -> str:
@@ -187,25 +140,3 @@ def _place(finding: ImportFinding) -> str:
 
 def _amount(versions_count: int, bytes_count: int) -> str:
     return f"{counted(versions_count, 'version')}, {size(bytes_count)}"
-
-
-def _share(done_count: int, planned_count: int) -> str:
-    """A source that is in use may have grown since the plan."""
-    if planned_count and done_count <= planned_count:
-        return f"{done_count:,} of {counted(planned_count, 'version')}"
-    return counted(done_count, "version")
-
-
-def _is_first_pass(job: ImportState) -> bool:
-    return job.phase == Phase.COPYING and job.pass_number <= 1
-
-
-def _walk_of(job: ImportState) -> tuple[str, int]:
-    return job.phase, job.pass_number
-
-
-def _work(job: ImportState, totals: ImportCounts) -> int:
-    """The effort of a walk in bytes. Only for the first pass is it known in advance how much will be copied."""
-    listing = totals.versions * limits.import_listing_weight_bytes
-    copying = totals.copied_versions * limits.import_copy_weight_bytes + totals.copied_bytes
-    return listing + copying if _is_first_pass(job) else listing

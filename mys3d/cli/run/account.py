@@ -7,6 +7,7 @@ account in MYS3D_ACCOUNT, nothing is changed.
 
 import ctypes
 import os
+import stat
 from pathlib import Path
 from typing import Final
 
@@ -31,10 +32,11 @@ def settle(config: NodeConfig) -> None:
     if not named.isdecimal():
         raise Failure(f"{VARIABLE} is the number of a user, found {named}", code=Exit.CONFIG)
     if os.geteuid() == 0 and named != "0" and not _is_mapped():
-        user, group = _owner_of(config.data, int(named))
+        user, group = (_reader_of_volume if config.has_takeover else _owner_of)(config.data, int(named))
         try:
-            _hand_over(config, user, group)
-            _become(user, group)
+            if user:
+                _hand_over(config, user, group)
+                _become(user, group)
         except PermissionError:
             echo("mys3d: this container may not act for other users, so the node runs as root", err=True)
     _refuse_closed(config)
@@ -56,6 +58,21 @@ def _owner_of(data: Path, default: int) -> tuple[int, int]:
     except FileNotFoundError:
         return default, default
     return (found.st_uid, found.st_gid) if found.st_uid else (default, default)
+
+
+def _reader_of_volume(data: Path, default: int) -> tuple[int, int]:
+    """The first of the usual accounts that can read the volume of MinIO around `data`, whose modes must not change.
+
+    Where only root can, the node stays root, as MinIO was.
+    """
+    volume, system = data.parent, data.parent / ".minio.sys"
+    needed = {volume: stat.S_IROTH | stat.S_IXOTH, system: stat.S_IXOTH, system / "format.json": stat.S_IROTH}
+    found = [(path.stat(), bits) for path, bits in needed.items() if path.exists()]
+    owners = [_owner_of(path, 0) for path in (data, system, volume)]
+    for user, group in (*(each for each in owners if each[0]), (default, default)):
+        if all(status.st_uid == user or status.st_mode & bits == bits for status, bits in found):
+            return user, group
+    return 0, 0
 
 
 def _hand_over(config: NodeConfig, user: int, group: int) -> None:

@@ -18,14 +18,16 @@ from mys3d.cli.nodes import IDENTITY_NAME
 from mys3d.cli.output import echo
 from mys3d.cli.profiles import refuse_profile
 from mys3d.cli.run.busy_ports import free_port, is_busy
-from mys3d.cli.run.start import accept_option, join_here, run_here, run_temporary, source_of
+from mys3d.cli.run.start import MINIO_NAME, accept_option, join_here, run_here, run_temporary, source_of
 from mys3d.cli.run.temporary import temporary_option
 from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import MinioHabits
 from mys3d.config.minio_server import ANY_PORT, OPTIONS, Option, Reading, in_gnu_style, read_options, volumes
+from mys3d.config.sources import BESIDE_MINIO
 from mys3d.model.names import parse_bucket_name
 from mys3d.node.identity import belongings
+from mys3d.node.ownership.local_nodes import is_noted
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
@@ -77,6 +79,8 @@ def server(
     ./mys3d-data. All variables of MinIO that have a meaning here work, with every command. With MYS3D_TOKEN_FILE a new
     node joins the cluster of the token.
 
+    The volume of a stopped MinIO with one drive is taken over: see `mys3d help start/from-minio`.
+
     A new node with two or three disks survives the loss of one, and with more disks of two: see `mys3d survive`.
     """
     for path in paths:
@@ -92,11 +96,14 @@ def server(
     # The pytest fixtures of every release start their store like this. They choose its ports, and expect
     # Amazon's answers.
     is_fixture = temporary and until_stdin_closes
+    volume = None if temporary else _volume_of_minio(flags, is_new=new_cluster)
+    flags |= {} if volume is None else {"data": (str(volume / BESIDE_MINIO), "PATHS")}
     config = config_of(flags) if is_fixture else _with_free_ports(flags)
     config = replace(
         config.like_minio() if config.minio_compatible is None else config,
         accepted_loss=accepted_loss,
-        buckets=(*config.buckets, *((name, "none") for name in _folders(config))),
+        buckets=(*config.buckets, *((name, "none") for name in _folders(config, volume))),
+        has_takeover=volume is not None and not (config.data / IDENTITY_NAME).exists(),
     )
     if config.minio_compatible and not is_fixture:
         config = replace(config, cluster_defaults={**config.cluster_defaults, "minio_habits": MinioHabits.ON})
@@ -105,7 +112,7 @@ def server(
         run_temporary(config, until_stdin_closes=until_stdin_closes, words=words)
         return
     refuse_profile(paths[0] if paths else None)
-    has_token = bool(os.environ.get("MYS3D_TOKEN") or os.environ.get("MYS3D_TOKEN_FILE"))
+    has_token = _has_token()
     if has_token and not (config.data / IDENTITY_NAME).exists():
         join_here(config, *source_of(None, None), until_stdin_closes=until_stdin_closes, words=words)
         return
@@ -127,15 +134,40 @@ def _with_free_ports(flags: dict[str, Any]) -> NodeConfig:
     return config_of(flags | moved) if moved else config
 
 
-def _folders(config: NodeConfig) -> list[str]:
+def _has_token() -> bool:
+    return bool(os.environ.get("MYS3D_TOKEN") or os.environ.get("MYS3D_TOKEN_FILE"))
+
+
+def _volume_of_minio(flags: dict[str, Any], *, is_new: bool) -> Path | None:
+    """Return the directory that was named, if the node belongs in a hidden directory of it. None: it does not.
+
+    --new-cluster begins an empty cluster in the volume itself, as in earlier releases, unless it repeats a takeover.
+    """
+    named = config_of(flags | ({"port": ("9000", "PATHS")} if flags.get("port", ("",))[0] == ANY_PORT else {}))
+    volume, inner = named.named_data, named.named_data / BESIDE_MINIO
+    is_plain = named.registry_path.is_relative_to(volume) and [each.path for each in named.blobs] == [volume / "blobs"]
+    if not is_plain or named.data != volume or os.path.exists(volume / IDENTITY_NAME):
+        return None
+    if os.path.exists(inner / IDENTITY_NAME):
+        return volume
+    if is_noted(inner, named.state):  # the start finds a mirror of that node, or says what has become of it
+        return volume if not is_new or os.path.exists(volume / MINIO_NAME) else None
+    return volume if os.path.exists(volume / MINIO_NAME) and not is_new and not _has_token() else None
+
+
+def _folders(config: NodeConfig, volume: Path | None) -> list[str]:
     """Empty directories beside the node's own: for MinIO they are buckets, so containers do `mkdir /data/uploads`.
 
-    Before the first start all of them count, even `registry`.
+    Before the first start all of them count, even `registry`. Those that MinIO has used are left to the takeover.
     """
-    is_new = not (config.data / IDENTITY_NAME).exists()
+    folder = volume or config.data
+    is_new = not (folder / IDENTITY_NAME).exists()
     taken = {config.bucket, *(name for name, _ in config.buckets)}
     try:
-        found = [path for path in config.data.iterdir() if path.is_dir() and not any(path.iterdir())]
+        found = [path for path in folder.iterdir() if path.is_dir() and not any(path.iterdir())]
+        found = [
+            each for each in found if not volume or not os.path.exists(volume / MINIO_NAME / "buckets" / each.name)
+        ]
     except OSError:  # there is no such directory yet, or it is closed: the start says so
         return []
     names = sorted(path.name for path in found if is_new or not belongings.is_own(config, path.name))

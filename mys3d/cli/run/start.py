@@ -30,6 +30,7 @@ from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.saved_text import encoding_of
+from mys3d.config.sources import TAKEOVER_NAME
 from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists
 
@@ -106,6 +107,10 @@ def run_here(
     _refuse_node_of_service(config)
     _refuse_beginning(config, is_member, is_new)
     _refuse_ports(config)
+    if config.has_takeover or (config.data == config.named_data and exists(config.data / TAKEOVER_NAME)):
+        from mys3d.cli.run.takeover import checked
+
+        config = checked(config, until_stdin_closes=until_stdin_closes)
     _serve(config, None, until_stdin_closes, words)
 
 
@@ -243,13 +248,14 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
         otherwise = (
             f"a new cluster can begin only after the blobs in {taken} were moved away" if taken else doubt.otherwise
         )
+        otherwise = "to take the volume over again, add --new-cluster" if config.has_takeover else otherwise
         why, remedy = doubt.why.sentence_and_hint()
         raise Failure(why, remedy if is_member else f"{remedy}; {otherwise}", Exit.REFUSED)
     if is_member:
         message = f"{config.data} holds no node: is its disk mounted?"
         raise Failure(message, "mount the disk and start again; a new node begins by `mys3d join -`", Exit.REFUSED)
     if exists(config.data / MINIO_NAME):
-        message = f"{config.data} holds the objects of a MinIO server, which must be imported into a new directory"
+        message = f"{config.data} holds the objects of a MinIO server, which must be imported"
         raise Failure(message, _steps_from_minio(config.data), Exit.REFUSED)
 
 
@@ -262,6 +268,7 @@ def _steps_from_minio(path: Path) -> str:
     except Unusable as error:
         return f"give this node an empty directory or volume. {error}"
     return (
+        f"`mys3d server {shlex.quote(str(path.absolute()))}` takes it over in place, if the node has no other disk. Or "
         "start this node on an empty directory DIR, then run "
         f"`mys3d import {shlex.quote(str(path.absolute()))} --data DIR`. "
         f"In a container, mount a new volume at {path} and this one read-only at /old, start it, then run "

@@ -17,14 +17,13 @@ from mys3d import limits
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.errors import Unavailable, message_of
 from mys3d.importer.source import Unreadable, Unusable
+from mys3d.importer.volume.activity import activity_in
 from mys3d.importer.volume.files import SYSTEM, Directory, Kind, failure
 from mys3d.messages import Message
 from mys3d.model.names import Instant
 from mys3d.runtime.decoding import decode_json
 
 _BUCKET: Final = re.compile(rb"[A-Za-z0-9][A-Za-z0-9._:-]{1,61}[A-Za-z0-9]")  # MinIO once allowed more than S3 does
-# What a running MinIO rewrites by itself: its scratch directory, and the results of its scanner.
-_HEARTBEATS: Final = ((b"tmp",), (b"tmp", b".trash"), (b"buckets", b".usage.json"), (b"buckets", b".bloomcycle.bin"))
 
 
 class _Sets(msgspec.Struct, frozen=True):
@@ -71,7 +70,7 @@ class Drive:
     def notes(self, now: Instant) -> list[str]:
         """What the operator should know before the import. Raises Unreadable, Unavailable."""
         with self.top() as top:
-            written_at, uploads_count = _last_written(top), _count_uploads(top)
+            written_at, uploads_count = activity_in(top).written_at, _count_uploads(top)
         notes = []
         if abs(now - written_at) < limits.minio_quiet_seconds * 1000:
             notes.append(str(Message("import_volume.recently-written", minutes=limits.minio_quiet_seconds // 60)))
@@ -137,15 +136,6 @@ def _hint(top: Directory) -> Message:
     if len(volumes) > 1:
         return Message("import_volume.several-below", count=len(volumes))
     return Message("import_volume.one-below", name=volumes[0]) if volumes else Message("import_volume.none-below")
-
-
-def _last_written(top: Directory) -> Instant:
-    latest = 0
-    for *parents, name in _HEARTBEATS:
-        with top.below([SYSTEM, *parents]) as directory:
-            status = directory and directory.status(name)
-        latest = max(latest, status.st_mtime_ns // 1_000_000 if status else 0)
-    return Instant(latest)
 
 
 def _count_uploads(top: Directory) -> int:

@@ -55,6 +55,9 @@ class Directory:
     def __exit__(self, *_: object) -> None:
         os.close(self._descriptor)
 
+    def fileno(self) -> int:
+        return self._descriptor
+
     def child(self, name: bytes) -> "Directory | None":
         """None: it is absent, or is a regular file."""
         if name in (b"", b".", b"..") or b"/" in name or b"\0" in name:

@@ -52,6 +52,11 @@ class Fs:
             return unreadable(key, str(error))
         return stored or StoredKey(key.decode())
 
+    def files_of(self, bucket: bytes, key: StoredKey) -> list[Names]:
+        """Without its fs.json the file would be another version, so here the file goes first."""
+        path = (bucket, *key.key.encode().removesuffix(b"/").split(b"/"))
+        return [path, (SYSTEM, b"buckets", *path, META)]
+
     def verify(self, keys: Sequence[StoredKey]) -> None:
         """The format has no inline data."""
 

@@ -39,6 +39,7 @@ from mys3d.importer.volume.stored import Layout, Stored, StoredKey
 from mys3d.importer.volume.xl import Xl
 from mys3d.messages import Message
 from mys3d.model.imports import BucketSetup, IamSetup
+from mys3d.model.names import Instant
 from mys3d.ports import Clock, Ports
 
 _VERSION_BYTES: Final = 2048  # about what the records of a version take in memory
@@ -104,7 +105,8 @@ class Volume:
             path = f"{shown(folder)}/{settings.COMBINED}"
             return settings.unknown(name, str(Message("import_volume.file-damaged", path=path, why=message_of(error))))
 
-    async def iam(self) -> IamSetup:
+    async def iam(self, at: Instant | None = None) -> IamSetup:
+        """`at`: the time by which keys have expired. None: now."""
         stored: dict[str, dict[str, bytes]] = {folder: {} for folder in users.FOLDERS}
         size = 0
         try:
@@ -118,7 +120,7 @@ class Volume:
                         size += len(key.key) + len(files[key.key])
                         if size > limits.minio_iam_bytes_max:
                             raise Unreadable(Message("import_volume.users-too-large", most=limits.minio_iam_bytes_max))
-            return await trio.to_thread.run_sync(users.export, stored, self._clock.now())
+            return await trio.to_thread.run_sync(users.export, stored, at or self._clock.now())
         except Unreadable as error:
             return IamSetup(unreadable=str(error))
 
@@ -134,6 +136,13 @@ class Volume:
                 for stored in key.versions:
                     self._blocks.expect(stored)
                 yield key.history()
+
+    def stored_keys(self, bucket: str) -> AsyncGenerator[StoredKey, None]:
+        """As `histories`, with the places of their bytes, and without reading ahead."""
+        return self._keys(_bucket_path(bucket), "")
+
+    def files_of(self, bucket: str, key: StoredKey) -> list[Names]:
+        return self._layout.files_of(bucket.encode(), key)
 
     async def history(self, bucket: str, key: str) -> History:
         return (await self._load(bucket, key)).history()

@@ -85,6 +85,10 @@ class Layout(Protocol):
         """One key, before `verify`."""
         ...
 
+    def files_of(self, bucket: bytes, key: StoredKey) -> list[Names]:
+        """The files of a key that has no obstacle, in an order in which an interrupted deletion can be repeated."""
+        ...
+
     def verify(self, keys: Sequence[StoredKey]) -> None:
         """Verify inline data and remove its checksums; a damaged version gets an obstacle."""
         ...

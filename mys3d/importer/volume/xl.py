@@ -43,6 +43,12 @@ class Xl:
             return unreadable(key, str(error))
         return stored or StoredKey(key.decode())
 
+    def files_of(self, bucket: bytes, key: StoredKey) -> list[Names]:
+        name = key.key.encode()
+        directory = (name[:-1] + _DIRECTORY_OBJECT if name.endswith(b"/") else name).split(b"/")
+        parts = [part.path for stored in key.versions if stored.inline is None for part in stored.parts]
+        return [*parts, (bucket, *directory, META)]
+
     def verify(self, keys: Sequence[StoredKey]) -> None:
         inline = [(stored, _blocks(stored)) for key in keys for stored in key.versions if stored.inline]
         results = iter(bitrot.are_intact([block for _, blocks in inline for block in blocks]))

@@ -30,7 +30,7 @@ _NAMES: Final = re.compile(
     identity(\.new|\.probe(\.new)?)? | cluster\.key[\w.-]* | tls(/(ca|node|members)[\w.-]*)?
     | (credentials|charts|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
     | (refounding|rejoining|backup-tmp)(/.*)? | audit(/[\w.-]+)?
-    | (alerts|conversion|disk-labels|filling|history|minio-access|mirrors)\.json(\.new)? | removed(\.new)?
+    | (alerts|conversion|disk-labels|filling|history|minio-access|mirrors|takeover)\.json(\.new)? | removed(\.new)?
     | audit\.(new|moved|\d+)(/.*)? | not-restored\.jsonl | (blobs/)?mirror(/.*)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(

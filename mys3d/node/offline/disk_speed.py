@@ -118,7 +118,7 @@ def steps(target: Target) -> Iterator[Measurement]:
             if is_failed or found.disk in target.known_disks:
                 yield replace(found, outcome=Outcome.SAME_DISK)
                 return
-            bytes_max = min(limits.speed_bytes_max, _room_bytes(folder) // limits.speed_room_divisor)
+            bytes_max = min(limits.speed_bytes_max, room_bytes(folder) // limits.speed_room_divisor)
             if devices.is_read_only(folder) or bytes_max < limits.speed_bytes_min:
                 yield replace(found, outcome=Outcome.READ_ONLY if devices.is_read_only(folder) else Outcome.FULL)
                 return
@@ -150,7 +150,7 @@ def _described(folder: Path, target: Target) -> Measurement:
     )
 
 
-def _room_bytes(folder: Path) -> int:
+def room_bytes(folder: Path) -> int:
     """What is free above the larger reserve, that of a disk with metadata."""
     found = space.measure(folder)
     return found.free_bytes - space.reserve_bytes(found.size_bytes, is_shared=True)
@@ -186,7 +186,7 @@ def _measured(found: Measurement, folder: Path, fd: int, bytes_max: int) -> Meas
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         if not is_direct and (number + 1) % limits.speed_unsynced_pieces == 0:
             sync_data(fd)  # or a sync of the node might have to wait for all of them
-        return _room_bytes(folder) > number * len(piece)  # False: others are filling the disk
+        return room_bytes(folder) > number * len(piece)  # False: others are filling the disk
 
     def read(number: int) -> bool:
         return os.preadv(fd, [piece], number * len(piece)) > 0

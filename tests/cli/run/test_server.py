@@ -103,11 +103,11 @@ def test_a_taken_port_is_changed_by_the_options_of_minio(mys3d: Any) -> None:
     assert "choose other ports: --address HOST:PORT, --console-address HOST:PORT" in result.stderr
 
 
-def test_a_directory_of_minio_is_left_alone(mys3d: Any, tmp_path: Path) -> None:
+def test_a_directory_of_minio_that_cannot_be_taken_over_is_left_alone(mys3d: Any, tmp_path: Path) -> None:
     (tmp_path / "data" / ".minio.sys").mkdir(parents=True)
-    result = mys3d("server", tmp_path / "data")
+    result = mys3d("server", tmp_path / "data", "--address", f"127.0.0.1:{free_port_run(3)}")
     assert result.exit_code == 7
-    assert "holds the objects of a MinIO server" in result.stderr
+    assert "format.json is missing" in result.stderr
     assert [path.name for path in (tmp_path / "data").iterdir()] == [".minio.sys"]
     assert "mys3d import http://" in result.stderr
 
@@ -115,8 +115,9 @@ def test_a_directory_of_minio_is_left_alone(mys3d: Any, tmp_path: Path) -> None:
 def test_the_refusal_of_a_minio_volume_names_its_import(mys3d: Any, tmp_path: Path) -> None:
     (tmp_path / "my data" / ".minio.sys").mkdir(parents=True)
     (tmp_path / "my data" / ".minio.sys" / "format.json").write_text('{"format": "xl-single", "xl": {"sets": [["a"]]}}')
-    result = mys3d("server", tmp_path / "my data")
+    result = mys3d("start", "--data", tmp_path / "my data")
     assert result.exit_code == 7
+    assert f"mys3d server '{tmp_path}/my data'" in result.stderr
     assert f"mys3d import '{tmp_path}/my data'" in result.stderr
     assert "mys3d import /old`" in result.stderr
 

@@ -1,0 +1,212 @@
+"""`takeover`: what an operator decides about the MinIO volume on which a node runs.
+
+Invariant: each command shows what it would do before it asks, and checks the volume again before it acts.
+Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
+"""
+
+import os
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import click
+import trio
+from msgspec.structs import asdict, replace
+
+from mys3d.admin import calls
+from mys3d.cli.calling import confirm, data_option, plan_options
+from mys3d.cli.client import call
+from mys3d.cli.configuration import admin_access, config_of, data_directory
+from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.imports.commands import findings_of
+from mys3d.cli.imports.lines import result_lines, takeover_line
+from mys3d.cli.nodes import other_node
+from mys3d.cli.output import echo, echo_result, json_of, json_option
+from mys3d.cli.run.takeover import change_lines, survey_of_stopped, volume_failures
+from mys3d.cli.suggestions import with_data
+from mys3d.config import NodeConfig
+from mys3d.importer.takeover import record as records
+from mys3d.importer.takeover.deletion import Counts, Deleter
+from mys3d.importer.takeover.record import Deletion, Record, Stage
+from mys3d.importer.takeover.survey import Survey, changes
+from mys3d.importer.volume.drive import recognise
+from mys3d.importer.volume.reader import Volume
+from mys3d.messages.units import counted, size
+from mys3d.model.imports import Phase, TakeoverState
+from mys3d.node.ownership.resident import held_place
+from mys3d.node.world import MachineClock
+
+_NONE: Final = "this node has not taken over the volume of a MinIO"
+
+
+@click.group()
+def takeover() -> None:
+    """Look after the MinIO volume that a node has taken over."""
+
+
+@takeover.command()
+@data_option
+@json_option
+def status(data: str | None, as_json: bool) -> None:
+    """Show whether the takeover is complete, and what MinIO's files still take."""
+    answer = call(admin_access(data), calls.ShowTakeover())
+    echo_result(answer, as_json, _NONE if answer.takeover is None else with_data(takeover_line(answer.takeover)))
+
+
+@takeover.command()
+@plan_options
+def accept(data: str | None, yes: bool, dry_run: bool, as_json: bool) -> None:
+    """List what could not be taken over, and serve without it. MinIO's files keep it."""
+    access = admin_access(data)
+    state, job = _state_of(call(access, calls.ShowTakeover())), call(access, calls.ShowImport()).job
+    if job is None or job.id != state.job or job.phase is not Phase.DONE:
+        message = "there is nothing to accept" if state.is_complete else "the takeover has not ended its comparison yet"
+        raise Failure(message, with_data("mys3d import status"), Exit.REFUSED)
+    findings = findings_of(partial(call, access), job)
+    if as_json:
+        echo(json_of(asdict(state) | {"findings": list(findings)}))
+    else:
+        for line in result_lines(job, findings):
+            echo(line)
+    if dry_run or not job.differences_count:
+        return
+    confirm(f"Serve with {counted(job.differences_count, 'difference')}?", yes)
+    call(access, calls.AcceptTakeover(job.id))
+    echo("accepted" if state.is_complete else "accepted: the node becomes ready in a few seconds", err=as_json)
+
+
+@takeover.command()
+@click.option("--keep-deleted", is_flag=True, help="Keep the objects that were deleted in MinIO.")
+@click.option("--ignore", is_flag=True, help="Import nothing, and serve what this node has.")
+@plan_options
+def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_deleted: bool, ignore: bool) -> None:
+    """Let the next start import what has changed in MinIO since the takeover. Both must be stopped."""
+    if keep_deleted and ignore:
+        raise click.UsageError("--keep-deleted and --ignore exclude each other")
+    config, record = _stored(data)
+    _refuse_running(config)
+    if record.stage is Stage.IMPORTING:
+        raise Failure("the takeover is not complete, and follows MinIO by itself", "start the node", Exit.REFUSED)
+    with volume_failures():
+        activity, contents = trio.run(survey_of_stopped, config, record.began_at)
+    found = list(changes(record.contents, contents))
+    # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
+    keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
+    if not found and record.stage is Stage.COMPLETE:
+        echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
+        return
+    lines = ["changed in MinIO:", *change_lines(found)] if found else ["an earlier update has not ended"]
+    lines += _effects(contents.totals.left_out_keys, ignore=ignore, keeps_deleted=keeps_deleted)
+    echo_result({"changes": list(map(str, found))}, as_json, *lines)
+    if dry_run:
+        return
+    confirm("Leave these changes out?" if ignore else "Import these changes?", yes)
+    _refuse_running(config)
+    record = replace(record, activity=activity, contents=contents, stage=Stage.COMPLETE, keeps_deleted=keeps_deleted)
+    if not ignore:
+        deletion = Deletion.BEGUN if record.deletion is Deletion.ENDED else record.deletion  # there are new files
+        record = replace(record, stage=Stage.UPDATING, job=0, deletion=deletion)
+    with volume_failures():
+        records.save(config.named_data, record)
+    echo("now start the node" + ("" if ignore else ": it imports the changes, and then serves"), err=as_json)
+
+
+def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Iterator[str]:
+    if ignore:
+        yield "none of this is imported, so users and buckets keep the access that they have here"
+        return
+    yield "all objects, settings and users that differ are copied from MinIO, unless they were changed here"
+    if keeps_deleted:
+        yield "objects that MinIO no longer has are kept here"
+    else:
+        yield "objects that MinIO no longer has ARE DELETED HERE, unless they were changed here (see --keep-deleted)"
+    if unreadable_count:
+        yield f"{counted(unreadable_count, 'object')} cannot be read, and will be missing"
+
+
+@takeover.command("delete-files")
+@plan_options
+def delete_files(data: str | None, yes: bool, dry_run: bool, as_json: bool) -> None:
+    """Delete MinIO's files of the objects that were copied and compared. Afterwards there is no way back to MinIO."""
+    config, record = _stored(data)
+    folder, path, clock = config.named_data, config.named_data.parent, MachineClock()
+    _refuse_unsafe(config)
+
+    def list_records(bucket: str, after: str) -> calls.ImportRecords:
+        return call(config.data, calls.ListImportRecords(bucket, after))
+
+    with volume_failures():
+        volume = Volume(clock, recognise(path), config.minio_kms_secret)
+        deleter = Deleter(volume, path, record.activity, list_records)
+        plan = trio.run(partial(deleter.run, is_plan=True))
+    if as_json:
+        echo(json_of({"buckets": plan}))
+    else:
+        echo(*_deletion_lines(plan, path))
+    if dry_run:
+        return
+    if any(each.deleted_count for each in plan):
+        _refuse_closed([path / each.bucket for each in plan if each.deleted_count])
+        confirm("Delete these files? MinIO cannot serve their objects afterwards.", yes)
+    elif record.deletion is Deletion.NONE and any(each.kept_count for each in plan):
+        return
+    _refuse_unsafe(config)
+    with volume_failures():
+        records.save(folder, replace(_stored(data)[1], deletion=Deletion.BEGUN))
+        done = trio.run(partial(deleter.run, is_plan=False))
+        contents = trio.run(Survey(volume, path, record.began_at).run)
+        records.save(folder, replace(_stored(data)[1], deletion=Deletion.ENDED, contents=contents))
+    call(config.data, calls.ShowTakeover())  # so that the status knows it at once
+    echo(f"deleted the files of {counted(sum(each.deleted_count for each in done), 'object')}", err=as_json)
+    echo(with_data("`mys3d import finish` frees the records of the import"), err=as_json)
+
+
+def _deletion_lines(plan: Sequence[Counts], path: Path) -> Iterator[str]:
+    for each in plan:
+        kept = f"; {counted(each.kept_count, 'object')} kept, about {size(each.kept_bytes)}" if each.kept_count else ""
+        deleted = f"{counted(each.deleted_count, 'object')} to delete, about {size(each.deleted_bytes)}"
+        yield f"{each.bucket}: {deleted}{kept}"
+    if any(each.kept_count for each in plan):
+        yield "an object stays unless the import has a record of its copy, in a bucket that still exists here"
+    yield f"{path / '.minio.sys'} stays, with MinIO's users, settings and unfinished uploads"
+
+
+def _refuse_unsafe(config: NodeConfig) -> None:
+    """End the command unless the node's copy is all that is needed."""
+    state = _state_of(call(config.data, calls.ShowTakeover()))
+    if not state.is_complete:
+        raise Failure("the takeover is not complete", with_data("mys3d takeover status"), Exit.REFUSED)
+    if state.has_minio_run:
+        hint = "stop MinIO and restart this node, which then looks for changes"
+        raise Failure(f"MinIO has run on {state.path} since this node started", hint, Exit.REFUSED)
+    cluster = call(config.data, calls.Status())
+    if cluster.health != "healthy" or cluster.running_import is not None:
+        why = "an import is running" if cluster.health == "healthy" else f"the cluster is {cluster.health}"
+        raise Failure(f"MinIO's files are kept while {why}", with_data("mys3d status"), Exit.REFUSED)
+
+
+def _refuse_closed(folders: Sequence[Path]) -> None:
+    if closed := next((each for each in folders if not os.access(each, os.W_OK | os.X_OK)), None):
+        hint = "run this as root, or as the owner of MinIO's files. In a container: docker exec --user 0"
+        raise Failure(f"{closed} is not writable for user {os.geteuid()}", hint, Exit.REFUSED)
+
+
+def _refuse_running(config: NodeConfig) -> None:
+    if other_node(config.data) is not None or held_place(config.named_data, config.state) is not None:
+        raise Failure("the node is running", "stop it first", Exit.REFUSED)
+
+
+def _state_of(answer: calls.TakeoverStatus) -> TakeoverState:
+    if answer.takeover is None:
+        raise Failure(_NONE, "", Exit.NOT_FOUND)
+    return answer.takeover
+
+
+def _stored(data: str | None) -> tuple[NodeConfig, Record]:
+    config = config_of({"data": str(data_directory(data))})
+    with volume_failures():
+        record = records.load(config.named_data)
+    if record is None:
+        raise Failure(_NONE, "name the volume: --data DIR", Exit.NOT_FOUND)
+    return config, record

@@ -1,0 +1,97 @@
+"""The record of a takeover: a file in the node's directory, which lies in MinIO's volume.
+
+Invariant: it is written before the node's identity, so a node that began a takeover never starts without it. It decides
+whether the node serves, but never what is deleted: that needs the import's rows in the registry.
+Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
+"""
+
+import enum
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from mys3d.config.sources import TAKEOVER_NAME
+from mys3d.errors import Reason, Rejected
+from mys3d.filesystem.durable import write_aside
+from mys3d.messages import Message
+from mys3d.model.imports import Totals
+from mys3d.model.names import Instant
+from mys3d.runtime.decoding import decode_json
+
+FORMAT: Final = 1
+
+
+class Stage(enum.StrEnum):
+    IMPORTING = "importing"  # the node has never served
+    UPDATING = "updating"  # an operator has asked it to import what changed in MinIO since
+    COMPLETE = "complete"
+
+
+class Deletion(enum.StrEnum):
+    """How far `mys3d takeover delete-files` has come."""
+
+    NONE = "none"
+    BEGUN = "begun"
+    ENDED = "ended"
+
+
+class BucketSummary(msgspec.Struct, frozen=True):
+    """One bucket of the volume."""
+
+    settings: str  # a digest
+    objects: str  # a digest of all keys, versions, tags and locks
+    totals: Totals  # `left_out_keys` are those that cannot be read
+    stored_bytes: int  # about what its files take
+    is_versioned: bool
+
+
+class Contents(msgspec.Struct, frozen=True):
+    """What a volume held when it was walked."""
+
+    source: str  # its identity
+    buckets: Mapping[str, BucketSummary]
+    users: str  # a digest, with groups, policies and service accounts
+
+    @property
+    def totals(self) -> Totals:
+        return sum((each.totals for each in self.buckets.values()), Totals())
+
+
+class Record(msgspec.Struct, frozen=True):
+    format: int
+    stage: Stage
+    began_at: Instant
+    activity: str  # `Activity.digest` of the volume when `contents` were read
+    contents: Contents
+    job: int = 0  # the import of this stage; 0: it has not begun
+    accepted_job: int = 0  # the import whose differences an operator has accepted
+    keeps_deleted: bool = False  # as in `Options`
+    deletion: Deletion = Deletion.NONE
+
+
+def load(folder: Path) -> Record | None:
+    """Read the record in a node's directory. None: there is none. Raises Rejected, OSError."""
+    path = folder / TAKEOVER_NAME
+    try:
+        record = decode_json(path.read_bytes(), Record)
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise Rejected(Reason.INVALID_COMMAND, Message("takeover.record-damaged", path=path)) from error
+    if record.format != FORMAT:
+        raise Rejected(Reason.INVALID_COMMAND, Message("takeover.record-newer", path=path))
+    return record
+
+
+def save(folder: Path, record: Record) -> None:
+    """Replace the record. One that root writes belongs to the owner of the directory. Raises OSError."""
+    owner = folder.stat()
+
+    def give_away(_: Path, descriptor: int) -> None:
+        if os.geteuid() == 0 and owner.st_uid:
+            os.fchown(descriptor, owner.st_uid, owner.st_gid)
+
+    write_aside(folder / TAKEOVER_NAME, msgspec.json.encode(record) + b"\n", give_away)

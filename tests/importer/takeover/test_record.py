@@ -1,0 +1,29 @@
+"""The file that says how far a takeover has come."""
+
+import os
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from mys3d.errors import Rejected
+from mys3d.importer.takeover.record import FORMAT, Contents, Record, Stage, load, save
+
+RECORD = Record(FORMAT, Stage.IMPORTING, 1, "activity", Contents("id", {}, "users"))
+
+
+def test_a_record_that_cannot_be_understood_never_counts_as_absent(tmp_path: Path) -> None:
+    assert load(tmp_path) is None
+    save(tmp_path, replace(RECORD, format=FORMAT + 1))
+    with pytest.raises(Rejected, match="newer release"):
+        load(tmp_path)
+    (tmp_path / "takeover.json").write_text("")
+    with pytest.raises(Rejected, match="is damaged"):
+        load(tmp_path)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_record_that_root_writes_stays_readable_for_the_node(tmp_path: Path) -> None:
+    os.chown(tmp_path, 10001, 10001)
+    save(tmp_path, RECORD)
+    assert (load(tmp_path), (tmp_path / "takeover.json").stat().st_uid) == (RECORD, 10001)

@@ -1,0 +1,71 @@
+"""A node serves only once its takeover is complete, whatever happens in between."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.importer.volume.sample import flip, unpack_sample
+from tests.takeovers import Server, bodies_in
+
+pytestmark = pytest.mark.slow
+
+
+def test_unreadable_objects_keep_the_node_unready_until_their_list_is_accepted(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    flip(server.volume / "plain/a/xl.meta", 40)
+    with server.started():
+        server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "the log names the command")
+        probes = ("/minio/health/live", "/minio/health/ready", "/minio/health/cluster", "/plain/a-b", "/")
+        assert list(map(server.status_of, probes)) == [200, 503, 503, 503, 503]
+        assert "takeover-unready" in server.say("status", "--json")
+        for words in (("takeover", "accept"), ("import", "finish", "--yes"), ("takeover", "delete-files", "--yes")):
+            assert server.run(*words).returncode == 7
+        assert "differs: object plain/a:" in server.say("takeover", "accept", "--yes")
+        server.wait_until_ready()
+        assert server.status_of("/plain/a-b") == 200
+        status = json.loads(server.say("status", "--json"))
+        assert status["problems"] == [] and json.loads(server.say("import", "status", "--json"))["paused_buckets"] == []
+
+
+def test_a_restart_tries_the_differences_again(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    flip(server.volume / "plain/a/xl.meta", 40)
+    with server.started():
+        server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "it waits")
+    flip(server.volume / "plain/a/xl.meta", 40)
+    with server.serving() as s3:
+        assert bodies_in(s3, "plain")["a"] == b"inline"
+
+
+def test_a_killed_takeover_resumes_and_follows_a_minio_that_ran_in_between(tmp_path: Path) -> None:
+    server, bodies = Server(tmp_path / "data"), {f"{number:02}": os.urandom(2 << 20) for number in range(24)}
+    with server.minio() as minio:
+        minio.s3.create_bucket(Bucket="big")
+        for key, body in bodies.items():
+            minio.s3.put_object(Bucket="big", Key=key, Body=body)
+
+    def has_copied_some() -> bool:
+        return any(each.stat().st_size > 4 << 20 for each in server.volume.glob(".mys3d/blobs/*.volume"))
+
+    for reached in ((server.volume / ".mys3d/takeover.json").exists, has_copied_some):
+        with server.started() as process:
+            server.wait_for(reached, "the takeover has come so far")
+            process.kill()
+    with server.minio() as minio:
+        minio.s3.put_object(Bucket="big", Key="later", Body=b"later")
+        minio.s3.delete_object(Bucket="big", Key="00")
+    if '"complete"' in (server.volume / ".mys3d/takeover.json").read_text():  # this machine was too fast for the kill
+        server.say("takeover", "update", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "big") == {key: body for key, body in bodies.items() if key != "00"} | {"later": b"later"}
+
+
+def test_a_minio_that_starts_during_the_takeover_ends_it(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    flip(server.volume / "plain/a/xl.meta", 40)
+    with server.started() as process:
+        server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "it waits")
+        (server.volume / ".minio.sys/tmp").mkdir()
+        assert process.wait(60) == 7 and "a MinIO is running on" in server.log.read_text()
