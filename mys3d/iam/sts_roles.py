@@ -18,7 +18,7 @@ from mys3d.iam.sts import check_lasting, session_arn
 from mys3d.iam.sts_sessions import SECONDS_MIN, PolicyArn, PolicyText, begin, issue, limited
 from mys3d.iam.sts_tags import Marks
 from mys3d.iam.sts_trust import Role, account_of, check_trusted, find_role, is_placeholder, role_of
-from mys3d.iam.wire import Parameters
+from mys3d.iam.wire import Parameters, bind
 from mys3d.limits import own_session_seconds_max
 from mys3d.model.access import role_id
 from mys3d.model.declarations import Impact
@@ -40,11 +40,15 @@ class OfSession(Parameters, frozen=True, kw_only=True):
 
 class AssumeRole(OfSession, frozen=True, kw_only=True):
     role_arn: str = ""  # empty: the caller goes on as itself
-    role_session_name: SessionName | None = None
+    role_session_name: str | None = None  # as in `_Named`, unless it is unused and MinIO's habits apply
     tags: tuple[Tag, ...] = ()
     transitive_tag_keys: tuple[str, ...] = ()
     external_id: Annotated[str, Meta(max_length=1224)] = ""
     source_identity: SessionName | None = None
+
+
+class _Named(Parameters, frozen=True, kw_only=True):
+    role_session_name: SessionName
 
 
 def _names_role(call: Call, request: AssumeRole) -> bool:
@@ -66,7 +70,10 @@ async def _granted(call: Call, request: AssumeRole) -> Granted:
 
 @action(STS, AssumeRole, Impact.GRANT, grants=_granted)
 async def assume_role(call: Call, request: AssumeRole) -> Tree:
-    if not _names_role(call, request):
+    names_role = _names_role(call, request)
+    if request.role_session_name is not None and (names_role or not call.services.has_minio_habits):
+        bind(_Named, {"RoleSessionName": request.role_session_name})
+    if not names_role:
         check_lasting(call)
         limits = limited(call, request.policy, request.policy_arns, is_minio=True)
         return issue(call, begin(call, request.duration_seconds, **limits))[1]

@@ -320,6 +320,8 @@ class ListBuckets(msgspec.Struct, frozen=True):
 
 @operation("GET", "/", ListBuckets, action="s3:ListAllMyBuckets")
 async def list_buckets(call: Call, request: ListBuckets) -> Response:
+    if call.caller == ANONYMOUS and call.services.has_minio_habits:  # start scripts wait for this answer
+        raise S3Error("AccessDenied")
     verdict = await call.decide(Resource())
     # MinIO shows a caller who may not list all buckets those that it can use.
     if not verdict.is_allowed and not await in_slices(is_refused_by_minio_policies(verdict), call.event.budget):

@@ -128,6 +128,8 @@ async def preflight(services: Services, request: Request) -> Response:
     Raises S3Error: BadRequest, AccessForbidden, InvalidURI; Unavailable.
     """
     origin, method = request.header(b"origin"), request.header(_METHOD) or request.method
+    if origin is None and services.has_minio_habits:  # `OPTIONS /` is HAProxy's default health check
+        return Response(200)
     if origin is None:
         raise S3Error("BadRequest", "Insufficient information. Origin request header needed.")
     names = cors.requested_headers(request.listed(b"access-control-request-headers"))

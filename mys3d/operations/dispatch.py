@@ -61,6 +61,7 @@ from mys3d.operations.call import (
     is_decided_by_document,
     object_for_write,
 )
+from mys3d.operations.minio_habits import without_empty_fields
 from mys3d.operations.objects import object_key
 from mys3d.operations.payload import Payload, read_document, read_text
 from mys3d.operations.refusals import UNBUILT
@@ -150,6 +151,12 @@ class _Preflight(S3Exchange):
 class _Operation(S3Exchange):
     """A request for an operation of the table."""
 
+    _hides_missing_bucket = False  # probes written for MinIO expect 403 at any path
+
+    def translate(self, error: Exception) -> S3Error:
+        refusal = super().translate(error)
+        return S3Error("AccessDenied") if self._hides_missing_bucket and refusal.code == "NoSuchBucket" else refusal
+
     def authenticate(self) -> Coroutine[object, object, None]:
         return self._authenticate_with_plus() if b"+" in self.request.raw_query else self._authenticate(self.request)
 
@@ -173,6 +180,10 @@ class _Operation(S3Exchange):
         event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
         signer = await authenticate(services, request, way, wire)
         event.caller = signer.principal
+        wire = without_empty_fields(services, wire)
+        headers = wire.headers
+        if way is Way.ANONYMOUS and request.method in ("GET", "HEAD"):
+            self._hides_missing_bucket = services.has_minio_habits
         row = TABLE.get(event.operation) or _unknown(event, wire)
         self._row, self._wire, self.declaration = row, wire, row.declaration
         self._call = Call(

@@ -37,6 +37,7 @@ from mys3d.operations.call import (
 )
 from mys3d.operations.encryption import needs_key, opened
 from mys3d.operations.lifecycle import expiry_headers
+from mys3d.operations.minio_habits import allows_unsigned_overrides, displays_download
 from mys3d.operations.sosapi import generated
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.minio_actions import READ_VERSION
@@ -229,11 +230,14 @@ def object_key(text: str) -> ObjectKey:
 async def _meant(call: Call, request: Read) -> tuple[Version, Headers]:
     """Return the version that is meant, and the headers of every answer about it. Raises S3Error, Unavailable."""
     key = object_key(request.key)
-    if call.caller == ANONYMOUS and _overrides(request):  # S3 API, GetObject: "You must sign the request"
-        raise S3Error("InvalidRequest", "Request specific response headers cannot be used for anonymous GET requests.")
+    unsigned_overrides = _overrides(request) if call.caller == ANONYMOUS else None
+    if unsigned_overrides and not allows_unsigned_overrides(call.services, unsigned_overrides):
+        raise S3Error("InvalidRequest", _MUST_SIGN)
     version_id = version_ids.parse(request.version_id)
     await call.services.ports.registry.barrier()
     bucket, version = await object_now(call, request.bucket, key, version_id)
+    if unsigned_overrides and displays_download(unsigned_overrides, version.content):
+        raise S3Error("InvalidRequest", _MUST_SIGN)
     headers = [_NO_SNIFFING, *version_headers(bucket, version)]
     if version.lock is not None:
         headers += await lock_headers(call, bucket, version)
@@ -258,6 +262,8 @@ async def _tag_headers(call: Call, bucket: Bucket, version: Version) -> Headers:
 
 # Fetch standard, "X-Content-Type-Options": a browser uses the given content type, and does not run text as a page.
 _NO_SNIFFING: Final = (b"x-content-type-options", b"nosniff")
+# S3 API, GetObject: "You must sign the request"
+_MUST_SIGN: Final = "Request specific response headers cannot be used for anonymous GET requests."
 # Content Security Policy, "sandbox": the page runs no scripts, and has an origin that it shares with nothing.
 _SANDBOX: Final = (b"content-security-policy", b"sandbox")
 

@@ -74,7 +74,7 @@ class PutBucketTagging(msgspec.Struct, frozen=True):
 @operation("PUT", "/{Bucket}?tagging", PutBucketTagging)
 async def put_bucket_tagging(call: Call, request: PutBucketTagging) -> Response:
     await _tag_bucket(call, request.bucket, set_of(request.tagging.tag_set, limits.bucket_tags_max))
-    return Response(204)
+    return Response(200 if call.services.has_minio_habits else 204)  # minio-js accepts only 200
 
 
 class GetBucketTagging(msgspec.Struct, frozen=True):

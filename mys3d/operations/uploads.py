@@ -82,7 +82,7 @@ async def create_multipart_upload(call: Call, request: CreateMultipartUpload) ->
     precondition = precondition_of(request.if_match, request.if_none_match)
     condition = upload_ids.write_condition(precondition.if_match, precondition.if_none_match)
     bucket = await bucket_for_write(call, request.bucket)
-    if call.caller == ANONYMOUS:
+    if call.caller == ANONYMOUS and not call.services.has_minio_habits:
         raise S3Error("AccessDenied", "Anonymous users cannot initiate multipart uploads. Please authenticate.")
     acl = await object_acl(call, bucket, request)
     if content.tags:

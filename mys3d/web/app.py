@@ -144,6 +144,7 @@ def admin_app(
     relayed = S3Front(transfers) if transfers else None
     app = Front(None, guard=guard, note=note, proxies=proxies, transfers=relayed, admit_key=admit_key)
     app.register_blueprint(health_routes(health))
+    app.register_blueprint(minio_health_routes(health))  # MinIO's console answers there too, so probes use that port
     if scrape is not None:
         app.register_blueprint(metrics_routes(scrape))
     app.register_blueprint(admin_routes(answer, calls, note))

@@ -6,11 +6,13 @@ from typing import Any
 
 import msgspec
 
+from mys3d.config.cluster_settings import MinioHabits
 from mys3d.config.minio_compatibility import Compatibility
 from mys3d.minio.account import DENIAL
 from mys3d.model.access import DISABLED
 from mys3d.policy.ready_made import text_of
 from mys3d.registry import codec, keys, queries
+from mys3d.registry.commands import ChangeSettings
 from tests.iam.conftest import ROOT, Caller, Make, assume, caller_within, refused, trust, within
 from tests.operations.conftest import Client
 from tests.policy.from_minio import allow, deny, text_with
@@ -110,6 +112,17 @@ async def test_a_placeholder_gives_a_session_of_the_caller_where_minio_would(cli
         assert (await within(client, answer)("GET", "/photos")).code == "AccessDenied"
         assert await refused(assume(like_minio(caller_within(client, answer)), RoleArn=arn)) == "AccessDenied"
         assert await refused(assume(carol, RoleArn=arn)) in ("ValidationError", "AccessDenied")
+
+
+async def test_minios_habits_accept_any_name_only_for_a_session_without_a_role(
+    client: Client, carol: Caller, make_role: Make
+) -> None:
+    await make_role()
+    own = {"RoleArn": "arn:xxx:xxx:xxx:xxxx", "RoleSessionName": "upload for: a/b"}
+    assert await refused(assume(like_minio(carol), **own)) == "ValidationError"
+    await client.services.ports.registry.propose(ChangeSettings(minio_habits=MinioHabits.ON))
+    assert "Credentials" in await assume(like_minio(carol), **own)
+    assert await refused(assume(like_minio(carol), RoleSessionName=own["RoleSessionName"])) == "ValidationError"
 
 
 async def test_a_mistyped_role_is_never_taken_for_a_placeholder(carol: Caller, make_role: Make) -> None:

@@ -28,6 +28,7 @@ from uuid import uuid4
 import boto3
 import pytest
 import urllib3
+from botocore import UNSIGNED
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.config import Config
@@ -252,6 +253,61 @@ def test_pages_may_call_sts_and_ask_for_missing_buckets(server: Server) -> None:
     answer = sts.assume_role(RoleArn=PLACEHOLDER, RoleSessionName="page")["ResponseMetadata"]
     assert answer["HTTPHeaders"]["access-control-allow-origin"] in ("*", PAGE)
     assert server.send("GET", "/missing", Origin=PAGE).headers["Access-Control-Allow-Origin"] in ("*", PAGE)
+
+
+def test_probes_get_the_answers_that_scripts_wait_for(server: Server) -> None:
+    for path in ("/", "/health", "/minio/login"):
+        answer = server.send("GET", path, keys=None)
+        assert answer.status == 403 and b"<Code>AccessDenied<" in answer.data
+    assert server.send("OPTIONS", "/", keys=None).status == 200
+
+
+def test_a_public_bucket_takes_unsigned_parts_and_names_for_downloads(server: Server) -> None:
+    bucket = server.bucket()
+    server.mc(f"anonymous set public s/{bucket}")
+    stranger = boto3.client("s3", "us-east-1", endpoint_url=server.url, config=Config(signature_version=UNSIGNED))
+    body = os.urandom(9 * 2**20)
+    stranger.upload_fileobj(io.BytesIO(body), bucket, "large")
+    answer = server.send("GET", f"/{bucket}/large?response-content-disposition=attachment%3Bfilename%3Da", keys=None)
+    assert answer.data == body and answer.headers["content-disposition"] == "attachment;filename=a"
+
+
+def test_empty_and_unused_fields_are_ignored_and_bucket_tags_get_200(server: Server) -> None:
+    bucket = server.bucket()
+    assert server.send("GET", f"/{bucket}/k?versionId=").data == b"data"
+    assert server.send("GET", f"/{bucket}?encoding-type=").status == 200
+    assert server.send("PUT", f"/{bucket}/k", b"data", x_amz_acl="", x_amz_storage_class="").status == 200
+    assert server.client("sts").assume_role(RoleArn=PLACEHOLDER, RoleSessionName="for: a/b")["Credentials"]
+    tagged = server.client().put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    assert tagged["ResponseMetadata"]["HTTPStatusCode"] == 200
+
+
+def test_roots_key_in_the_file_may_have_blanks_a_hash_and_any_letters(start: Start, tmp_path: Path) -> None:
+    keys = "the root/a=b&c", "grüne Wiese #1"
+    (tmp_path / "minio.env").write_text(f"MINIO_ROOT_USER={keys[0]}\nMINIO_ROOT_PASSWORD={keys[1]}\n")
+    with start(MINIO_CONFIG_ENV_FILE="minio.env") as server:
+        s3 = server.client(keys=keys)
+        s3.create_bucket(Bucket="photos")
+        s3.put_object(Bucket="photos", Key="k", Body=b"data")
+        link = s3.generate_presigned_url("get_object", {"Bucket": "photos", "Key": "k"})
+        assert urllib3.request("GET", link).data == b"data"
+        assert server.reads("photos", server.session(keys))
+        assert not server.reads("photos", (keys[0], "grüne Wiese"))
+        server.mc(f"alias set root {server.url} '{keys[0]}' '{keys[1]}'")
+        server.mc("admin user add root ann 'grüne Wiese #2'")
+        server.mc("admin policy attach root readonly --user ann")
+        assert server.reads("photos", ("ann", "grüne Wiese #2"))
+
+
+def test_values_that_have_no_effect_do_not_prevent_the_start_or_open_anything(start: Start) -> None:
+    variables = {
+        "MINIO_DOMAIN": "localhost:9000", "MINIO_BROWSER": "disabled", "MINIO_PROMETHEUS_AUTH_TYPE": '"public"',
+        "MINIO_API_CORS_ALLOW_ORIGIN": "app.example.org,*.example.net", "MINIO_CONSOLE_ADDRESS": ":0",
+    }  # fmt: skip
+    with start(**variables) as server:
+        assert server.send("GET", "/minio/v2/metrics/cluster", keys=None).status == 403
+        answers = [server.send("GET", "/", Origin=origin) for origin in (PAGE, "https://a.example.net")]
+        assert ["access-control-allow-origin" in answer.headers for answer in answers] == [False, True]
 
 
 def test_lifecycle_rules_may_have_the_root_element_of_older_go_sdks(server: Server) -> None:

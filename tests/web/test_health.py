@@ -55,6 +55,12 @@ async def test_the_addresses_of_minio_answer_without_a_signature(open_house: Any
     assert answer.endswith(b'"reasons":["no leader is known"]}' if method == b"GET" else b"\r\n\r\n")
 
 
+async def test_the_port_of_the_console_answers_at_minios_addresses_too(open_house: Any) -> None:
+    for verdict, status in ((Verdict(True), b"200"), (Verdict(False, ("no leader is known",)), b"503")):
+        house = await open_house(health=_all(verdict))
+        assert (await house.talk(MINIO % (b"GET", b"live", b""), house.admin_port)).startswith(b"HTTP/1.1 " + status)
+
+
 async def test_a_cluster_that_lacks_copies_is_well_for_minio_while_it_accepts_writes(open_house: Any) -> None:
     async def lacking() -> Verdict:
         return Verdict(False, ("2 copies are being restored",))
