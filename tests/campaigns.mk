@@ -244,6 +244,9 @@ backup-programs: setup ## Run the recipes for restic and Kopia, and replay Veler
 minio-sdks: setup ## Run the functional test suites of minio-go and minio-py (root)
 	@$(campaign) tests/outside/test_minio_sdks.py $(ARGS)
 
+minio-suites: setup ## Run pyarrow's S3 tests, and the suite of minio-js with MINIO_JS=path of a clone (root)
+	@MYS3D_MINIO_JS=$(MINIO_JS) $(campaign) tests/outside/test_minio_suites.py $(ARGS)
+
 # SUBSET, EXTENDED, COMPRESSION and KEEP: see docs/develop/interoperability.md.
 s3-tests: setup ## Run ceph/s3-tests; S3TESTS=path of a checkout
 	@[ -n "$(S3TESTS)" ] || { echo "needs S3TESTS=path of a checkout of https://github.com/ceph/s3-tests"; exit 77; }
