@@ -24,7 +24,8 @@ _PROFILE: Final = "MYS3D_PROFILE"
 _USUAL: Final = "config.env"  # images of MinIO name it, whether it is there or not
 _OUR_SECRETS: Final = {name for each in SETTINGS if each.is_secret for name in (each.variable, each.ancestor) if name}
 _MINIO_KEYS: Final = re.compile(r"MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY|NOTIFY_WEBHOOK_AUTH_TOKEN\w*)")
-_MINIO_LINE: Final = re.compile(r"\s*(?:export\s*)?(\w+)=(.*?)\s*")
+_MINIO_LINE: Final = re.compile(r"(?:export\s+)?(\w+)=(.*)")
+_COMMENT: Final = re.compile(r"\s#")
 _QUOTED: Final = re.compile(r"""(["'])(.*)\1""")
 _COMMENT_AFTER_BARE_VALUE: Final = re.compile(r"""[^=]*=\s*[^\s"'].*\s#""")
 
@@ -84,14 +85,14 @@ def _minio_assignments(text: str, file: str, variables: Variables) -> list[tuple
     """
     keys, others = [], []
     for number, line in enumerate(text.split("\n"), 1):
-        found = _MINIO_LINE.fullmatch(line)
+        found = _MINIO_LINE.fullmatch(line.strip())
         if found is None or not _MINIO_KEYS.fullmatch(found[1]):
             others.append(line)
             continue
         others.append("")
         quoted, where = _QUOTED.fullmatch(found[2]), f"{file}:{number}:1 {found[1]}"
         keys.append((found[1], quoted[2] if quoted else found[2], where))
-        if not quoted and re.search(r"\s#", found[2]):
+        if not quoted and _COMMENT.search(found[2]):
             variables.warnings.append(f"{where}: as with MinIO, the # and what follows it are part of this value")
     return [*_assignments("\n".join(others), file, variables), *keys]
 
