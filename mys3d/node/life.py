@@ -452,7 +452,8 @@ class Node:
         async with trio.open_nursery() as later:
             later.start_soon(announce_machine, self.ports, config.machine)
             await later.start(enforce_settings, config.enforced_settings, self.ports)
-            await later.start(add_declared, sources, self.ports, self.keys.vault)
+            if not self.takeover.is_pending:  # as at MinIO's next start, they only add what its volume lacks
+                await later.start(add_declared, sources, self.ports, self.keys.vault)
             await later.start(add_webhooks, config.webhooks, self.ports, self.keys.vault)
             self.begun.set()
             bound = await is_open.receive()

@@ -32,6 +32,7 @@ from tests.outside.test_minio_habits import (  # noqa: F401 # a fixture
     running,
     works,
 )
+from tests.takeovers import Server, bodies_in
 
 pytestmark = pytest.mark.campaign
 OF_ROOT = ("account-of-root", SECRET)
@@ -136,3 +137,21 @@ def test_stored_restrictions_are_found_also_if_minio_encrypted_them(
     assert "policy_plugin" in plugin
     assert "MINIO_API_ROOT_ACCESS=off" in root
     assert "MINIO_API_CORS_ALLOW_ORIGIN=https://a.example" in origins
+
+
+def test_a_takeover_grants_what_minio_did_whatever_is_declared(tmp_path: Path) -> None:
+    server = Server(tmp_path / "data", MINIO_DEFAULT_BUCKETS="private:public,later:download", **KMS)
+    with server.minio(KMS) as minio:
+        minio.s3.create_bucket(Bucket="private")
+        minio.s3.put_object(Bucket="private", Key="k", Body=b"data", ACL="public-read")
+        minio.mc("admin", "user", "add", "m", "app", SECRET)
+        minio.mc("admin", "policy", "attach", "m", "readwrite", "--user", "app")
+        minio.mc("admin", "config", "set", "m", "api", "root_access=off")
+    assert "add MINIO_API_ROOT_ACCESS=off" in server.refusal()
+    server.settings["MINIO_API_ROOT_ACCESS"] = "off"
+    with server.serving() as root:
+        app = server.client("app", SECRET)
+        app.put_object(Bucket="private", Key="new", Body=b"new", ACL="public-read", ServerSideEncryption="AES256")
+        assert bodies_in(app, "private") == {"k": b"data", "new": b"new"}
+        assert [server.status_of(path) for path in ("/private/k", "/private/new", "/later")] == [403, 403, 200]
+        assert not works(root.list_buckets)

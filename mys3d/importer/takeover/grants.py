@@ -52,7 +52,7 @@ async def refusals(config: NodeConfig, volume: Volume) -> list[Message]:
     """Why a takeover would allow what MinIO denied, each with the way on. Writes nothing. Raises Unavailable."""
     variables = config.minio_restrictions
     try:
-        stored = _as_variables(await volume.configuration(config.minio_kms_secret))
+        stored = _as_variables(await volume.configuration())
     except Unreadable as error:
         return [*variable_refusals(variables), Message("minio_access.configuration-unreadable", why=message_of(error))]
     return [*variable_refusals(variables), *_stored_refusals(stored, config)]

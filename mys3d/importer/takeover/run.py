@@ -19,6 +19,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.services import Services
 from mys3d.admin.transfer import import_control
+from mys3d.admin.transfer.import_fixes import fix_of
 from mys3d.admin.transfer.import_progress import Pace, progress_line
 from mys3d.admin.transfer.imports import state_of
 from mys3d.duties.duty import Duty
@@ -29,6 +30,7 @@ from mys3d.importer.takeover import record as records
 from mys3d.importer.takeover.record import Deletion, Record, Stage
 from mys3d.importer.volume.activity import activity_of
 from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.imports import Import, Options, Phase, TakeoverState, Verdict
 from mys3d.ports import Ports
 from mys3d.registry import imports
@@ -213,7 +215,9 @@ class _Reporter:
             found = imports.findings(self._ports.registry.view(), 0, limits.import_findings_page_max)
             different = [each for each in found if each.verdict is Verdict.DIFFERENT]
             for each in different[: limits.import_examples_max]:
-                log.warning("not taken over", kind=each.kind, bucket=each.bucket, name=each.name, why=each.text)
+                fix = str(fix_of(each.verdict, recognize(each.text)))
+                place = {"kind": each.kind, "bucket": each.bucket, "name": each.name}
+                log.warning("not taken over", **place, why=f"{each.text} {fix}".rstrip())
         elif trio.current_time() < self._due:
             return
         self._due = trio.current_time() + limits.takeover_look_seconds

@@ -124,10 +124,10 @@ class Volume:
         except Unreadable as error:
             return IamSetup(unreadable=str(error))
 
-    async def configuration(self, kms_secret: bytes) -> bytes | None:
+    async def configuration(self) -> bytes | None:
         """What `mc admin config set` has stored. None: there is no such file. Raises Unreadable, Unavailable."""
         data = (await self._system_files((SYSTEM, b"config"), [_CONFIGURATION])).get(_CONFIGURATION)
-        return None if data is None else kms.decrypted(data, f"config/{_CONFIGURATION}", kms_secret)
+        return None if data is None else kms.decrypted(data, f"config/{_CONFIGURATION}", self._kms_secret)
 
     async def histories(self, bucket: str, after: str = "") -> AsyncGenerator[History, None]:
         async with aclosing(self._keys(_bucket_path(bucket), after)) as keys:
