@@ -87,6 +87,7 @@ class Reason(enum.StrEnum):
     APPEND_VERSIONED = "append-versioned"
     APPEND_ENCRYPTED = "append-encrypted"
     APPEND_COMPRESSED = "append-compressed"
+    LEADING_SLASH = "leading-slash"
 
 
 class Rejected(Exception):

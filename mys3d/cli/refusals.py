@@ -19,6 +19,7 @@ class _Outcome(NamedTuple):
 OUTCOMES: Final[dict[str, _Outcome]] = {
     Reason.DESTINATION_UNFIT: _Outcome(Exit.REFUSED),
     Reason.DISKS_UNFIT: _Outcome(Exit.REFUSED),
+    Reason.LEADING_SLASH: _Outcome(Exit.REFUSED),
     Reason.SNAPSHOT_PROTECTED: _Outcome(Exit.REFUSED),
     Reason.NOT_IN_TRASH: _Outcome(Exit.NOT_FOUND, "mys3d trash list [BUCKET]"),
     Reason.NO_SUCH_RESTORE: _Outcome(Exit.NOT_FOUND),

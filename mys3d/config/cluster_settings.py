@@ -316,6 +316,10 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
         return self.minio_access is MinioAccess.ON
 
     @property
+    def drops_leading_slash(self) -> bool:
+        return self.drop_leading_slash is DropLeadingSlash.ON
+
+    @property
     def is_tiered(self) -> bool:
         return self.disk_tiering is DiskTiering.ON
 

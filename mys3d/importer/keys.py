@@ -82,6 +82,8 @@ class Keys:
         done = Result()
         if not 1 <= len(key.encode()) <= limits.key_bytes_max:
             return Result(Totals(keys=1), str(Message("imports.key-too-long", most=limits.key_bytes_max)))
+        if key.startswith("/") and self._drops_leading_slash():
+            return Result(Totals(keys=1), str(Message("leading_slashes.not-imported", bucket=self.name)))
         if history is None and local is not None and not local.ledger and self.job.phase is not Phase.COMPARING:
             return done
         listed = [(history, local)]
@@ -99,6 +101,11 @@ class Keys:
             return Result(done.totals + Totals(keys=1), todo=str(Message("imports.keeps-changing")))
 
         return await with_retries(attempt)
+
+    def _drops_leading_slash(self) -> bool:
+        view = self.ports.registry.view()
+        bucket = None if self.bucket is None else queries.bucket_by_id(view, self.bucket.id)
+        return (bucket or queries.settings(view)).drops_leading_slash
 
     async def _attempt(self, key: ObjectKey, done: Result, history: History | None, local: LocalKey | None) -> Result:
         is_fresh = history is None

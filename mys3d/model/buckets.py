@@ -7,6 +7,7 @@ Source: S3 User Guide, "Retaining multiple versions of objects with S3 Versionin
 """
 
 import enum
+import re
 from typing import Final
 
 import msgspec
@@ -17,6 +18,7 @@ from mys3d.model.names import BucketId, BucketName, Instant, UserId
 
 PAYMENT: Final = "payment"  # the document of a bucket whose requesters pay
 ABAC: Final = "abac"  # the document of a bucket whose tags policies can ask for (attribute-based access control)
+_SLASHES: Final = re.compile("//+")
 
 
 class BucketConfiguration(msgspec.Struct, frozen=True, array_like=True):
@@ -81,6 +83,15 @@ class Bucket(msgspec.Struct, frozen=True, array_like=True):
     def ignores_public_grants(self) -> bool:
         """True when what a list grants to the public does not count."""
         return self.public_access is not None and self.public_access.ignore_acls
+
+    def stored_key(self, key: str) -> str:
+        """Return the key that a client's `key` stands for. It is never empty: a key of slashes alone names nothing.
+
+        MinIO also merges the repeated slashes inside a key that begins with one, so its "/a//b" is stored as "a/b".
+        """
+        if not self.drops_leading_slash or not key.startswith("/"):
+            return key
+        return _SLASHES.sub("/", key)[1:] or key
 
     def blocks(self, grants: Grants) -> bool:
         """True when these grants are public and no new list may be."""

@@ -43,6 +43,7 @@ from mys3d.operations.call import (
     writing_to,
 )
 from mys3d.operations.encryption import encryption_of, opened, source_key
+from mys3d.operations.leading_slashes import key_in
 from mys3d.operations.lifecycle import expiry_headers
 from mys3d.operations.locking import lock_of, with_lock
 from mys3d.operations.objects import check_part_number, object_key
@@ -85,7 +86,7 @@ class CopyObject(Described, frozen=True, kw_only=True):
 @operation("PUT", "/{Bucket}/{Key+}", CopyObject, action="s3:PutObject")
 async def copy_object(call: Call, request: CopyObject) -> Response:
     key = object_key(request.key)
-    named = copy_source.parse(request.copy_source, call.services.domains)
+    named = await _source_named(call, request.copy_source)
     version_id = version_ids.parse(named.version_id)
     wish = _Wish(request, named, call.services.guesses_types)
     precondition = precondition_of(request.if_match, request.if_none_match)
@@ -137,6 +138,12 @@ async def _changed_encryption(call: Call, bucket: Bucket, request: CopyObject, s
     if source.sealing is None or source.sealing.method != Method.NAMED:
         raise S3Error("InvalidRequest", _TO_ITSELF)
     return await encryption_of(call, bucket, replace(request, encryption=Method.CLUSTER.value))
+
+
+async def _source_named(call: Call, header: str) -> CopySource:
+    """Read x-amz-copy-source. Raises S3Error, Unavailable."""
+    named = copy_source.parse(header, call.services.domains)
+    return replace(named, key=await key_in(call, named.bucket, named.key))
 
 
 async def _with_source(call: Call, named: CopySource) -> tuple[Call, Call]:
@@ -317,12 +324,12 @@ def _source_key(call: Call, bucket: Bucket, path: str) -> ObjectKey:
     Raises S3Error: InvalidArgument, KeyTooLongError.
     """
     name, _, key = path.removeprefix("/").partition("/")
-    if name != bucket.name and path and not path.startswith("/"):
-        return object_key(path)
+    if name != bucket.name and path and not bucket.stored_key(path).startswith("/"):
+        return object_key(bucket.stored_key(path))
     if queries.live(call.services.ports.registry.view(), bucket.id, ObjectKey(path)) is not None:
         return ObjectKey(path)
     if name == bucket.name and key:
-        return object_key(key)
+        return object_key(bucket.stored_key(key))
     why = "The source is a key of the same bucket, or /bucket/key."
     raise S3Error("InvalidArgument", why, ArgumentName=_HEADER, ArgumentValue=path)
 
@@ -374,7 +381,7 @@ class UploadPartCopy(msgspec.Struct, frozen=True):
 @operation("PUT", "/{Bucket}/{Key+}", UploadPartCopy, action="s3:PutObject")
 async def upload_part_copy(call: Call, request: UploadPartCopy) -> Response:
     check_part_number(request.part_number)
-    named = copy_source.parse(request.copy_source, call.services.domains)
+    named = await _source_named(call, request.copy_source)
     call, of_source = await _with_source(call, named)
     bucket = await bucket_for_write(call, request.bucket)
     upload = await open_upload(call, bucket, object_key(request.key), request.upload_id)

@@ -61,6 +61,7 @@ from mys3d.operations.call import (
     is_decided_by_document,
     object_for_write,
 )
+from mys3d.operations.leading_slashes import key_of_path
 from mys3d.operations.minio_habits import without_empty_fields
 from mys3d.operations.objects import object_key
 from mys3d.operations.payload import Payload, read_document, read_text
@@ -212,6 +213,8 @@ class _Operation(S3Exchange):
         )
 
     async def read(self) -> None:
+        if self._call.key.startswith("/"):
+            await self._drop_leading_slash()
         call, row, wire = self._call, self._row, self._wire
         if wire.target.bucket.startswith(BUCKET_PREFIX):
             call = self._call = await enter_snapshot(call, row, wire.target.bucket)
@@ -222,6 +225,11 @@ class _Operation(S3Exchange):
             self._record = bind(row, wire)
         else:
             await self._read_document(row.payload)
+
+    async def _drop_leading_slash(self) -> None:
+        key = self.event.key = await key_of_path(self._call, self._wire)
+        self._call = replace(self._call, key=key)
+        self._wire = replace(self._wire, target=replace(self._wire.target, key=key))
 
     async def _read_document(self, field: Field) -> None:
         call, row, wire = self._call, self._row, self._wire

@@ -13,15 +13,17 @@ from operator import add, attrgetter
 from typing import Annotated, Final, Protocol
 
 import msgspec
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
+from mys3d.model.names import ObjectKey
 from mys3d.model.objects import Checksum, Version
 from mys3d.model.uploads import Part, Upload
 from mys3d.operations import listed_metadata
 from mys3d.operations.answers import XML_TYPE, header, owner_element, quoted, region_of
-from mys3d.operations.call import Call, OpenSnapshot, bucket_now
+from mys3d.operations.call import Call, OpenSnapshot, bucket_known, bucket_now
 from mys3d.operations.encryption import lacks_key, opened
 from mys3d.operations.lifecycle import abort_headers
 from mys3d.operations.objects import object_key
@@ -474,6 +476,9 @@ async def list_multipart_uploads(call: Call, request: ListMultipartUploads) -> R
     after = _after_upload(request)
     registry = call.services.ports.registry
     await registry.barrier()
+    prefix = bucket_known(call, request.bucket).stored_key(request.prefix)
+    if prefix != request.prefix:
+        call = replace(call, context=replace(call.context, query={**call.context.query, "prefix": prefix}))
     bucket = await bucket_now(call, request.bucket)
     page, rows = await registry.scan(partial(_render_uploads, request=request, bucket=bucket, after=after))
     key, upload = _next_upload(page)
@@ -519,10 +524,21 @@ def _render_uploads(
 ) -> tuple[UploadPage, list[str]]:
     """Cut a page and write its rows; runs in the reader's thread."""
     uploads_max = min(request.max_uploads, limits.list_uploads_max)
-    page = list_uploads(reader, bucket.id, request.prefix, request.delimiter, after, uploads_max)
+    if bucket.stored_key(request.prefix) == request.prefix:
+        page = list_uploads(reader, bucket.id, request.prefix, request.delimiter, after, uploads_max)
+    else:
+        page = _uploads_to_key(reader, bucket, ObjectKey(request.prefix), after, uploads_max)
     rows = [_upload_row(reader, request, bucket, entry) for entry in page.entries]
     rows += [xml.row("CommonPrefixes", [("Prefix", shown(request, prefix))]) for prefix in page.common_prefixes]
     return page, rows
+
+
+def _uploads_to_key(reader: Reader, bucket: Bucket, sent: ObjectKey, after: Marker, count: int) -> UploadPage:
+    """MinIO takes a prefix with a leading slash for one key, and repeats it as sent. Its SDKs find an upload so."""
+    key = bucket.stored_key(sent)
+    page = list_uploads(reader, bucket.id, key, "", Marker(bucket.stored_key(after.key), after.upload), count)
+    own = tuple(replace(entry, key=sent) for entry in page.entries if entry.key == key)
+    return UploadPage(own, (), page.following if len(own) == len(page.entries) else None)
 
 
 def _upload_row(reader: Reader, request: ListMultipartUploads, bucket: Bucket, entry: UploadEntry) -> str:

@@ -20,6 +20,7 @@ from mys3d.model.changes import What
 from mys3d.operations import storing
 from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.call import Call, bucket_for_write
+from mys3d.operations.leading_slashes import key_in
 from mys3d.operations.payload import Payload
 from mys3d.operations.tagging import Tagging, set_of
 from mys3d.policy.decide import ANONYMOUS
@@ -79,6 +80,7 @@ async def post_object(call: Call, request: PostObject) -> Response:
         form.check_policy(policy, {**fields, "bucket": request.bucket}, call.services.ports.clock.now())
         bounds = (policy.bytes_min, min(policy.bytes_max, limits.put_bytes_max))
         call = call.saying(_way_of(fields, call.context))
+    fields["key"] = await key_in(call, request.bucket, fields["key"])  # the form's policy is about the key as sent
     call.event.caller, call.event.key = caller, fields["key"]
     call.payload.hurry(math.inf)
     headers = _headers(fields)

@@ -21,6 +21,7 @@ from mys3d.model.names import Instant
 from mys3d.objects.bulk_delete import delete_batch, delete_one, halves, split
 from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.call import TAGS_KEPT, Call, asks, bucket_for_write, is_decided_by_key, tags_kept, writing_to
+from mys3d.operations.leading_slashes import checked_key, dropping_bucket
 from mys3d.operations.locking import check_bypass
 from mys3d.operations.objects import object_key
 from mys3d.operations.storing import precondition_of
@@ -143,6 +144,8 @@ class DeleteObjects(msgspec.Struct, frozen=True):
 @operation("POST", "/{Bucket}?delete", DeleteObjects, action="s3:DeleteObject")
 async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
+    with_slash = next((each.key for each in request.delete.objects if each.key.startswith("/")), "")
+    dropping = await dropping_bucket(call, request.bucket, with_slash)
     by_version = call.acting(_OF_VERSIONS)
     is_by_key = is_decided_by_key(call, bucket)  # else one decision holds for all: a thousand of them take 2 ms
     if not is_by_key:  # it may have been when the bucket was looked up, and then nothing is decided yet
@@ -156,6 +159,8 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     call.event.keys = keys
     for each in request.delete.objects:
         try:
+            key = each.key if dropping is None else checked_key(dropping, each.key)
+            each = replace(each, key=key)
             removal = _removal(call, each, bypasses=request.bypasses)
             if named(removal) is not None and not may_remove_versions:
                 await by_version.check(Resource(bucket))

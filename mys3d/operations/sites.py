@@ -16,6 +16,7 @@ from mys3d import limits
 from mys3d.api import pipeline
 from mys3d.api.services import Services
 from mys3d.errors import S3Error
+from mys3d.model.buckets import Bucket
 from mys3d.operations import objects
 from mys3d.operations.answering import ERRORS
 from mys3d.operations.answers import header
@@ -84,7 +85,7 @@ class _Site(msgspec.Struct, frozen=True):
     """One request to a site."""
 
     call: Call
-    bucket: str
+    bucket: Bucket
     configuration: WebsiteConfiguration
     headers: Mapping[str, str]  # conditions and ranges
     origin: str
@@ -92,9 +93,10 @@ class _Site(msgspec.Struct, frozen=True):
 
     async def read(self, key: str, headers: Mapping[str, str], *, is_head: bool = False) -> Response:
         """An object as everyone may read it. Raises S3Error and the like."""
+        key = self.bucket.stored_key(key)
         call = replace(self.call, key=key)
         row = TABLE["HeadObject" if is_head else "GetObject"]
-        record = bind(row, Wire(Target(self.bucket, key), {}, headers))
+        record = bind(row, Wire(Target(self.bucket.name, key), {}, headers))
         assert isinstance(record, objects.Read)
         return await row.run(call, record)
 
@@ -123,12 +125,13 @@ async def _answer(services: Services, request: Request, body: BodySource, event:
     )
     registry = services.ports.registry
     await registry.barrier()
-    configuration = WEBSITE.of(registry.view(), bucket_known(call, event.bucket).id)
+    bucket = bucket_known(call, event.bucket)
+    event.key, configuration = bucket.stored_key(event.key), WEBSITE.of(registry.view(), bucket.id)
     if configuration is None:
         raise S3Error("NoSuchWebsiteConfiguration", BucketName=event.bucket)
     given = {name: value for name, value in headers.items() if name.startswith("if-") or name == "range"}
     origin = f"{request.scheme}://{headers.get('host', '')}"
-    site = _Site(call, event.bucket, configuration, given, origin, request.raw_query)
+    site = _Site(call, bucket, configuration, given, origin, request.raw_query)
     return await _page(site, event, is_head=request.method == "HEAD")
 
 

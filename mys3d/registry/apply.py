@@ -12,7 +12,18 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.names import LogIndex, NodeId, Term
-from mys3d.registry import clock, entries, faults, keys, levels, members, quotas, references, snapshot_rows
+from mys3d.registry import (
+    clock,
+    entries,
+    faults,
+    keys,
+    leading_slashes,
+    levels,
+    members,
+    quotas,
+    references,
+    snapshot_rows,
+)
 from mys3d.registry.commands import (
     AppendObject,
     Command,
@@ -107,7 +118,8 @@ def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) 
     refusal = None if proposal.fence is None else fence_refusal(tx, proposal.fence)
     outcome = refusal or proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
-        outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(attempt) or outcome
+        refusal = leading_slashes.refusal_of_writes(attempt) or snapshot_rows.refusal_of_writes(attempt)
+        outcome = refusal or quotas.refusal_of_writes(attempt) or outcome
     if effects.default_locks and isinstance(outcome, Applied):
         outcome = clock.refusal_of_default_locks(at) or outcome
     if isinstance(outcome, Applied):

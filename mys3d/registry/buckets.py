@@ -11,7 +11,6 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.config.cluster_settings import DropLeadingSlash
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import Acl, Grants, Ownership, PublicAccessBlock
 from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
@@ -37,7 +36,6 @@ class BucketNameRow(msgspec.Struct, frozen=True, array_like=True):
     newest_snapshot: int = 0
     highest_snapshot: int = 0
     has_alarm: bool = False
-    drops_leading_slash: bool = False
 
 
 class OrphansRow(msgspec.Struct, frozen=True, array_like=True):
@@ -178,8 +176,10 @@ def buckets_of(reader: Reader, owner: UserId, after: str, limit: int) -> list[Bu
 
 def put_bucket(tx: Transaction, record: Bucket) -> None:
     tx.put(keys.bucket(record.name), encode(record))
-    later = record.newest_snapshot, record.highest_snapshot, record.has_alarm, record.drops_leading_slash
-    row = BucketNameRow(FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days, *later)
+    snapshots = record.newest_snapshot, record.highest_snapshot, record.has_alarm
+    row = BucketNameRow(
+        FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days, *snapshots
+    )
     tx.put(keys.bucket_name(record.id), encode(row))
 
 
@@ -262,6 +262,7 @@ class CreateBucket(msgspec.Struct, frozen=True, array_like=True, tag="mb"):
     grants: Grants | None = None
     ownership: Ownership = Ownership.UNSET
     has_locks: bool = False  # it keeps versions, and objects in it can be locked
+    drops_leading_slash: bool = False  # from level 5. False: as the setting of the cluster says
 
     def fault(self) -> str:
         return faults.names(self.name) or faults.grants(self.grants)
@@ -284,7 +285,7 @@ class CreateBucket(msgspec.Struct, frozen=True, array_like=True, tag="mb"):
             grants=self.grants,
             ownership=self.ownership,
             lock=LockRules() if self.has_locks else None,
-            drops_leading_slash=cluster.settings(tx).drop_leading_slash is DropLeadingSlash.ON,
+            drops_leading_slash=self.drops_leading_slash or cluster.settings(tx).drops_leading_slash,
         )
         put_bucket(tx, bucket)
         counters.begin(tx, bucket)

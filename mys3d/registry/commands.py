@@ -55,6 +55,7 @@ from mys3d.registry.imported import DeleteImported, ImportMarker, NoteNotImporte
 from mys3d.registry.imports import BeginImport, CancelImport, ConfirmImport, FinishImport, ForgetImport, UpdateImport
 from mys3d.registry.keyring import Replacement, ReplaceSecrets, RotateKeys, SecretFence
 from mys3d.registry.layout import BeginLayout, ReleaseLayout, ReportHomes, SealLayout
+from mys3d.registry.leading_slashes import SetLeadingSlash
 from mys3d.registry.lifecycle import RunLifecycle
 from mys3d.registry.locks import LockBucket, LockVersion
 from mys3d.registry.members import CreateToken
@@ -218,6 +219,7 @@ Command = (
     | LimitUser
     | SetTrash
     | SetCompression
+    | SetLeadingSlash
     | PurgeObjects
     | PurgeBucket
     | UndoObject
@@ -423,6 +425,7 @@ __all__ = [
     "SetCompression",
     "SetCors",
     "SetForm",
+    "SetLeadingSlash",
     "SetOwnership",
     "SetPassword",
     "SetProtectedSchedule",

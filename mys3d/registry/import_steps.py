@@ -18,6 +18,7 @@ from mys3d.registry import buckets, counters, faults, keyring, passwords, rights
 from mys3d.registry.buckets import BlockPublicAccess, CreateBucket, PutDocument, SetCors, SetVersioning, TagBucket
 from mys3d.registry.codec import FORMAT, encode
 from mys3d.registry.import_marks import BUCKET, GROUP, KEY, POLICY, USER, Item, Mark, hashed
+from mys3d.registry.leading_slashes import SetLeadingSlash
 from mys3d.registry.locks import LockBucket
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.quotas import LimitBucket
@@ -29,6 +30,7 @@ ItemChange = (
     CreateBucket
     | SetVersioning
     | LockBucket
+    | SetLeadingSlash
     | PutDocument
     | SetCors
     | TagBucket

@@ -209,6 +209,7 @@ _CODES: Final[Mapping[Reason, str]] = {
     Reason.LAYOUT_EPOCH_OLD: "ServiceUnavailable",
     Reason.CODING_PLAN_OLD: "ServiceUnavailable",
     Reason.NOT_ENCRYPTED: "ServiceUnavailable",
+    Reason.LEADING_SLASH: "ServiceUnavailable",
     Reason.GC_EPOCH_OLD: "ServiceUnavailable",
     Reason.EXPIRED: "ServiceUnavailable",
     Reason.NO_SUCH_BODY: "ServiceUnavailable",

@@ -7,11 +7,12 @@ from msgspec.structs import replace
 
 import tests.importing
 from mys3d import limits
+from mys3d.config.cluster_settings import DropLeadingSlash
 from mys3d.importer.source import Changed, Details, History
 from mys3d.model.locks import Lock, Mode
 from mys3d.model.objects import Content
 from mys3d.model.usage import Quota
-from mys3d.registry.commands import LimitBucket
+from mys3d.registry.commands import ChangeSettings, LimitBucket, SetLeadingSlash
 from tests.importing import LOCKING, TAGS
 
 move = tests.importing.move
@@ -176,6 +177,18 @@ async def test_a_quota_and_a_key_that_is_too_long_are_differences_with_their_rea
     differences = await move.run()
     assert "quota" in differences["a"]
     assert "at most 1024 bytes" in differences["k" * 1024]
+
+
+async def test_a_key_that_its_bucket_would_hide_is_left_out_until_the_bucket_keeps_slashes(move):
+    await move.ports.registry.propose(ChangeSettings(drop_leading_slash=DropLeadingSlash.ON))
+    move.old.put("/a", b"with a slash")
+    move.old.put("a", b"without")
+    differences = await move.run()
+    assert list(differences) == ["/a"]
+    assert f"mys3d bucket drop-leading-slash {move.bucket.name} off" in differences["/a"]
+    await move.ports.registry.propose(SetLeadingSlash(move.bucket.id, drops=False))
+    assert await move.run() == {}
+    assert await move.state() == move.old.state()
 
 
 @pytest.mark.slow

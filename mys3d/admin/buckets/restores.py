@@ -44,14 +44,15 @@ async def restore_snapshot(
     if old := members.below(ports.registry.view(), members.RESTORES):
         raise Unavailable(Message("restores.old-software", nodes=tuple(old)))
     bucket = bucket_of(ports.registry.view(), request.bucket)
-    await authors.check(ports, caller, [needs.to_list(bucket, request.prefix)])
+    prefix = bucket.stored_key(request.prefix) if request.is_key else request.prefix
+    await authors.check(ports, caller, [needs.to_list(bucket, prefix)])
     view = ports.registry.view()
     snapshot = snapshot_of(view, bucket, request.name)
     if request.snapshot_id not in (0, snapshot.id):
         raise Rejected(
             Reason.NO_SUCH_SNAPSHOT, Message("snapshots.replaced", name=request.name, id=request.snapshot_id)
         )
-    scope = RestoreScope(request.prefix, request.is_key, request.keep_new, request.acls)
+    scope = RestoreScope(prefix, request.is_key, request.keep_new, request.acls)
     undo_name = request.undo_snapshot or _undo_name(view, bucket, ports.clock.now())
     options = (scope, request.skip_blocked, caller, request.planned_count)
     command = BeginRestore(bucket.id, snapshot.name, snapshot.id, undo_name, *options)

@@ -103,7 +103,7 @@ async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | 
 
     def read(reader: Reader) -> tuple[Entry, UndoObject]:
         bucket = (_find_bucket if request.only_list else _find_live)(reader, request.bucket)
-        item = Item(bucket.id, ObjectKey(request.key), VersionId(request.id))
+        item = Item(bucket.id, ObjectKey(bucket.stored_key(request.key)), VersionId(request.id))
         start = item.row_key if request.id else b""
         found = next(trash.entries(reader, Scope(item.bucket, item.key, is_exact=True), start), None)
         if found is None or (request.id and found.item != item):
@@ -131,7 +131,8 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
 
     def read(reader: Reader) -> tuple[list[tuple[Entry, UndoObject]], bytes]:
         bucket = (_find_bucket if request.only_list else _find_live)(reader, request.bucket)
-        scope, since = Scope(bucket.id, request.prefix, request.is_key), request.since
+        prefix = bucket.stored_key(request.prefix) if request.is_key else request.prefix
+        scope, since = Scope(bucket.id, prefix, request.is_key), request.since
         chosen, start = undo.undoable(
             reader, scope, None if since is None else Instant(since), _start(request.after), limits.trash_listed_max
         )

@@ -1,4 +1,4 @@
-"""What buckets and users hold, their quotas, and compression.
+"""What buckets and users hold, their quotas, compression and leading slashes.
 
 Invariant: the figures of one response are those of one log index, after every write that was acknowledged before the
 call.
@@ -19,8 +19,8 @@ from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.usage import Held, Quota
 from mys3d.ports import Ports
-from mys3d.registry import counters, queries, usage
-from mys3d.registry.commands import LimitBucket, LimitUser, SetCompression
+from mys3d.registry import counters, leading_slashes, queries, usage
+from mys3d.registry.commands import LimitBucket, LimitUser, SetCompression, SetLeadingSlash
 from mys3d.registry.transaction import Reader
 
 
@@ -34,7 +34,13 @@ def used_by(reader: Reader, bucket: Bucket) -> Used:
     held, quota = (Held(), None) if found is None else (found.held, found.quota)
     used = _used(bucket.name, held, quota, is_counted=found is not None and found.reached is None)
     owner = queries.called(reader, bucket.owner)
-    return msgspec.structs.replace(used, owner=owner, trash_days=bucket.trash_days, compression=bucket.compresses)
+    return msgspec.structs.replace(
+        used,
+        owner=owner,
+        trash_days=bucket.trash_days,
+        compression=bucket.compresses,
+        drops_leading_slash=bucket.drops_leading_slash,
+    )
 
 
 @handles(calls.BucketUsage)
@@ -108,4 +114,18 @@ async def set_compression(ports: Ports, request: calls.SetCompression) -> Used:
     bucket = bucket_of(ports.registry.view(), request.bucket)
     if bucket.compresses != request.enabled:
         await ports.registry.propose(SetCompression(bucket.id, request.enabled))
+    return used_by(ports.registry.view(), bucket_of(ports.registry.view(), request.bucket))
+
+
+@handles(calls.SetLeadingSlash)
+async def set_leading_slash(ports: Ports, request: calls.SetLeadingSlash) -> Used:
+    """Raises Rejected (NO_SUCH_BUCKET, LEADING_SLASH), Unavailable (also below level 5), OutcomeUnknown."""
+    await ports.registry.barrier()
+    bucket = bucket_of(ports.registry.view(), request.bucket)
+    if bucket.drops_leading_slash != request.drop:
+        # The command checks this again, but its refusal does not say what is in the way.
+        cause = await ports.registry.scan(partial(leading_slashes.obstacle, bucket=bucket)) if request.drop else None
+        if cause is not None:
+            raise Rejected(Reason.LEADING_SLASH, Message("leading_slashes.in-use", bucket=bucket.name, cause=cause))
+        await ports.registry.propose(SetLeadingSlash(bucket.id, request.drop))
     return used_by(ports.registry.view(), bucket_of(ports.registry.view(), request.bucket))

@@ -37,6 +37,7 @@ class Used(msgspec.Struct, frozen=True):
     compression: bool = False  # of a bucket: it is turned on
     snapshot_count: int = 0  # versions that only snapshots still hold; in the totals
     snapshot_bytes: int = 0
+    drops_leading_slash: bool = False  # of a bucket
 
 
 class Trashed(msgspec.Struct, frozen=True):
@@ -118,6 +119,14 @@ class SetCompression(Request[Used], frozen=True):
 
     bucket: Bucket
     enabled: Annotated[bool, Meta(description="Compress what is written from now on.")]
+
+
+@call("leading-slash-set", Right.CHANGE)
+class SetLeadingSlash(Request[Used], frozen=True):
+    """Make a bucket ignore slashes at the start of a key, as MinIO does, or keep them."""
+
+    bucket: Bucket
+    drop: Annotated[bool, Meta(description="Refused while a key, rule or policy of the bucket has a leading slash.")]
 
 
 @call("reclaim", Right.CHANGE, reads=lambda request: request.only_show)

@@ -64,7 +64,8 @@ async def xray(ports: Ports, missing: MissingCopies, request: calls.Xray) -> Xra
 
 
 def _version_of(reader: Reader, request: calls.Xray) -> Version:
-    bucket, key = bucket_of(reader, request.bucket), ObjectKey(request.key)
+    bucket = bucket_of(reader, request.bucket)
+    key = ObjectKey(bucket.stored_key(request.key))
     try:
         named = version_ids.parse(request.version or None)
     except S3Error as error:

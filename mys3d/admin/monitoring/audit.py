@@ -69,9 +69,10 @@ async def search(ports: Ports, request: calls.SearchAudit) -> calls.AuditLines:
     if request.key and not request.bucket:
         raise Rejected(Reason.INVALID_COMMAND, Message("activity.key-without-bucket"))
     since = ports.clock.now() - 1000 * request.last_seconds if request.last_seconds else 0
+    bucket = real_bucket(ports.registry.view(), request.bucket)
     question = Question(
         bucket=request.bucket,
-        key=request.key,
+        key=request.key if bucket is None else bucket.stored_key(request.key),
         user=request.user,
         since=Instant(max(0, since)),
         only_refused=request.refused,
@@ -201,9 +202,9 @@ def _principal(reader: Reader, words: str) -> Principal:
 def _needs(reader: Reader, text: str, action: str) -> list[Need]:
     """All decisions that the request would take, in their order; at least one."""
     name, _, key = text.removeprefix("s3://").removeprefix("arn:aws:s3:::").partition("/")
-    address = address_of(name)
+    address, bucket = address_of(name), real_bucket(reader, name)
+    key = key if bucket is None else bucket.stored_key(key)
     if action in _OF_CLUSTER.values():
-        bucket = real_bucket(reader, name)
         return [Need(action, admin_resource(action, name if bucket is None else bucket.name))]
     if address is not None:
         return _needs_in_snapshot(reader, name, address, key, action)

@@ -80,16 +80,34 @@ def bucket_compression(data: str | None, as_json: bool, name: str, state: str | 
     Objects that are stored already stay as they are. Encrypted objects are never compressed.
     """
     access = admin_access(data)
-    if state is not None:
-        used = call(access, calls.SetCompression(name, state == "on"))
-    elif name:
-        (used,) = call(access, calls.BucketUsage(name))
-    else:
-        raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
+    used = _usage_of(access, name) if state is None else call(access, calls.SetCompression(name, state == "on"))
     saved = used.saved_bytes
     savings = f"; {size(saved)} of {size(used.bytes_count)} saved" if saved > 0 else ""
     setting = "on" if used.compression else "off"
     echo(json_of(used) if as_json else f"{name}: compression is {setting}{savings}")
+
+
+@bucket.command("drop-leading-slash")
+@data_option
+@json_option
+@click.argument("name")
+@click.argument("state", type=click.Choice(["on", "off"]), required=False)
+def bucket_drop_leading_slash(data: str | None, as_json: bool, name: str, state: str | None) -> None:
+    """Show whether a bucket reads the key /a as a, like MinIO, or turn that on or off.
+
+    Turning it on is refused while a version, upload, trash entry, snapshot, rule or policy has such a key.
+    """
+    access = admin_access(data)
+    used = _usage_of(access, name) if state is None else call(access, calls.SetLeadingSlash(name, state == "on"))
+    treatment = "dropped" if used.drops_leading_slash else "kept"
+    echo(json_of(used) if as_json else f"{name}: leading slashes are {treatment}")
+
+
+def _usage_of(access: AdminAccess, name: str) -> calls.Used:
+    if not name:  # the call would answer for all buckets
+        raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
+    (used,) = call(access, calls.BucketUsage(name))
+    return used
 
 
 @bucket.command("count")

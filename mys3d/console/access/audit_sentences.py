@@ -76,6 +76,7 @@ _SENTENCES: Final = {
     "apply": "Apply a file of declarations",
     "quota-set set-bucket-quota": "Change the quota of {subject}",
     "compression-set": "Change the compression of {bucket}",
+    "leading-slash-set": "Change whether {bucket} drops leading slashes",
     "bucket-empty": "Delete all objects in {object}",
     "trash-set": "Change the trash settings of {bucket}",
     "trash-empty": "Empty the trash of {object}",

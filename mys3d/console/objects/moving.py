@@ -22,7 +22,7 @@ from mys3d.console.frame.visitor import Visitor
 from mys3d.console.objects.batches import Batch, for_each
 from mys3d.console.objects.described import describe, exists
 from mys3d.console.objects.listing import Row
-from mys3d.console.objects.named import Named
+from mys3d.console.objects.named import Named, as_stored
 from mys3d.console.objects.public_effects import confirm_public
 from mys3d.console.objects.selection import Counted, Selection, Walk, count, selected
 from mys3d.errors import S3Error
@@ -186,7 +186,7 @@ async def _step(batch: Batch, to: Destination) -> Response:
     keys = {row.key for row in selection.rows}
 
     async def transfer(row: Row) -> None:
-        new = to.of(selection, row.key)
+        new = as_stored(visit, to.of(selection, row.key))
         if not new.key:  # it has the name of the open folder
             return batch.fail(row.key, visit.t("It needs a destination folder."))
         if is_within and (new.key in keys or new.key.startswith(selection.folders)):  # it would be taken a second time

@@ -3,12 +3,13 @@
 Invariant: a browser changes line breaks in the fields of a form, so a form names an object by its encoded path.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import unquote, urlencode
 
 from mys3d.console.frame.visit import Visit
 from mys3d.errors import S3Error
 from mys3d.messages import Message
+from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.s3.signer import path_of
 
 
@@ -57,12 +58,18 @@ class Named:
 
 def in_address(visit: Visit) -> Named:
     """The object of a page. Raises KeyError."""
-    return Named(visit.given["bucket"], visit.given["key"], visit.given.get("version", ""))
+    return as_stored(visit, Named(visit.given["bucket"], visit.given["key"], visit.given.get("version", "")))
 
 
 def in_form(visit: Visit) -> Named:
     """The object that a form is about. Raises KeyError, S3Error InvalidArgument."""
-    return Named(*split(visit.given["path"]), visit.given.get("version", ""))
+    return as_stored(visit, Named(*split(visit.given["path"]), visit.given.get("version", "")))
+
+
+def as_stored(visit: Visit, named: Named) -> Named:
+    """Return the object that S3 means by this name, for a page that also looks it up in the registry or in a list."""
+    bucket = real_bucket(visit.visitor.ports.registry.view(), named.bucket) if named.key.startswith("/") else None
+    return named if bucket is None else replace(named, key=bucket.stored_key(named.key))
 
 
 def split(path: str) -> tuple[str, str]:

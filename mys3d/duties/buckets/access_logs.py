@@ -74,6 +74,7 @@ def needs_of(reader: Reader, origin: Origin, target: LogTarget, key: str) -> lis
     told = [] if source is None else [Need("s3:PutBucketLogging", Resource(source))]
     written = needs_to_deliver(reader, Service.LOGS, origin, target.author, target.bucket, key)
     destination = queries.bucket(reader, target.bucket)
+    key = key if destination is None else destination.stored_key(key)
     if written and target.grants and target.author is not None:
         written.append(Need("s3:PutObjectAcl", Resource(destination, key, Acl(target.author.user, target.grants))))
     return [*told, *written]

@@ -45,7 +45,7 @@ def target_now(ports: ObjectPorts, service: Service, origin: Origin, name: Bucke
     found = queries.bucket(view, name)
     if found is None:
         raise Rejected(Reason.NO_SUCH_BUCKET, name)
-    if not may_deliver(service, origin, found, policy_of(view, found), key):
+    if not may_deliver(service, origin, found, policy_of(view, found), found.stored_key(key)):
         raise Rejected(Reason.LOCKED, Message("buckets.report-refused", bucket=name, service=service.value, key=key))
     return found
 
@@ -59,6 +59,7 @@ def needs_to_deliver(
 ) -> list[Need]:
     """What an author needs for one object: nothing where the policy of another account invites the service."""
     target = queries.bucket(reader, name)
+    key = key if target is None else target.stored_key(key)
     is_foreign = author is not None and target is not None and target.owner not in (origin.owner, author.user)
     if is_foreign and target is not None and policy_says(service, origin, target, policy_of(reader, target), key):
         return []
@@ -88,7 +89,7 @@ async def deliver(
         codec = PLAIN if wanted is None else Encrypted(*await new_key(ports, vault, wanted))
     except KeyRefused as error:
         raise Rejected(Reason.LOCKED, message_of(error).received_as(str(error))) from error
-    new = NewObject(target, ObjectKey(key), Content(content_type), codec, acl)
+    new = NewObject(target, ObjectKey(target.stored_key(key)), Content(content_type), codec, acl)
     outer = CAUSE.set(THE_STORE)
     try:
         prepared = await prepare(ports, budget, new, Pieces(body), frozenset([MD5]))

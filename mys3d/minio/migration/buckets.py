@@ -25,8 +25,8 @@ from mys3d.model.names import AccessKey, BucketName, Instant, UserId, parse_buck
 from mys3d.operations import granting
 from mys3d.policy.minio import is_same_text
 from mys3d.ports import ObjectPorts
-from mys3d.registry import buckets, queries
-from mys3d.registry.commands import CreateBucket
+from mys3d.registry import buckets, members, queries
+from mys3d.registry.commands import CreateBucket, SetLeadingSlash
 from mys3d.registry.documents import BucketPolicy
 from mys3d.registry.encryption import default_of
 from mys3d.registry.import_marks import BUCKET, Item, mark_of
@@ -138,17 +138,30 @@ class _Run:
             return Message("migration.bucket-unfit", why=blocker)
         if mark is None:
             draft.write(replace(draft.step(item), is_shared=self._is_shared))
+            self._drop_leading_slash(item)
             self._restrict()
         self.say(Status.SAME, BUCKET, Message("migration.bucket-exists"))
         return None
 
     def _create(self, item: Item) -> Message | None:
         draft = self._draft
-        step = draft.step(item, CreateBucket(self._name, root_of(draft.rows), BucketConfiguration()))
+        drops = self._wanted.setup.is_minio and members.lowest_level(draft.rows) >= members.LEADING_SLASHES
+        step = draft.step(
+            item, CreateBucket(self._name, root_of(draft.rows), BucketConfiguration(), drops_leading_slash=drops)
+        )
         if why := draft.write(replace(step, created_at=Instant(max(0, self._wanted.setup.created_at or 0)))):
             return left_out(Message("migration.the-bucket"), why)
         self.say(Status.PENDING, BUCKET, pending_text(Message("migration.the-bucket"), exists=False, is_wanted=True))
         return None
+
+    def _drop_leading_slash(self, item: Item) -> None:
+        """Make an empty bucket that existed before the import read keys as MinIO does. Another one gets a note."""
+        draft, bucket = self._draft, self._bucket
+        if not self._wanted.setup.is_minio or bucket.drops_leading_slash:
+            return
+        may_switch = not self._is_shared and members.lowest_level(draft.rows) >= members.LEADING_SLASHES
+        if not may_switch or draft.write(draft.step(item, SetLeadingSlash(bucket.id, drops=True))) is not None:
+            self.say(Status.NOTE, BUCKET, Message("leading_slashes.kept-by-import", bucket=bucket.name))
 
     def _restrict(self) -> None:
         """Withdraw what the source has changed, so that no new object arrives under a setting that it never had."""

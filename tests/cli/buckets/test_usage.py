@@ -48,6 +48,13 @@ def test_compression_is_turned_on_and_shown(mys3d: Any, answering: Any) -> None:
     assert "expected the name of a bucket" in mys3d("bucket", "compression", "").stderr
 
 
+def test_dropping_leading_slashes_is_turned_on_and_shown(mys3d: Any, answering: Any) -> None:
+    sent = answering(USED | {"drops_leading_slash": True}, [USED])
+    assert mys3d("bucket", "drop-leading-slash", "photos", "on").stdout == "photos: leading slashes are dropped\n"
+    assert mys3d("bucket", "drop-leading-slash", "photos").stdout == "photos: leading slashes are kept\n"
+    assert [body for _, body in sent] == [{"bucket": "photos", "drop": True}, {"bucket": "photos"}]
+
+
 def test_usage_has_a_column_for_snapshots_once_they_hold_something(mys3d: Any, answering: Any) -> None:
     answering([USED | {"snapshot_count": 2, "snapshot_bytes": 9}])
     head, row = mys3d("usage", "photos").stdout.splitlines()

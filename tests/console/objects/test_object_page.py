@@ -5,6 +5,7 @@ from html import unescape
 from typing import Any
 
 from mys3d import limits
+from mys3d.admin import calls
 from mys3d.console.frame.visitor import Visitor
 
 VERSIONS = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -17,6 +18,14 @@ async def test_it_shows_what_s3_says_of_an_object(root: Any, visitor: Visitor) -
     for words in ("5 bytes", "text/plain", "by <i>ann</i>", "sort: sea", "CRC64NVME"):
         assert words in page.text
     assert "<i>ann" not in page.html
+
+
+async def test_a_key_with_a_dropped_slash_shows_the_stored_object(root: Any, visitor: Visitor) -> None:
+    await visitor.ask(calls.SetLeadingSlash("pictures", drop=True))
+    await visitor.s3("PUT", "pictures", "/a/b.txt", body=b"hello")
+    sent, stored = [(await root.get(f"object?bucket=pictures&key={key}")).text for key in ("/a/b.txt", "a/b.txt")]
+    assert "5 bytes" in sent
+    assert sent == stored
 
 
 async def test_a_download_comes_from_the_s3_port(root: Any, visitor: Visitor) -> None:

@@ -269,3 +269,25 @@ def test_the_same_rule_under_another_id_is_no_difference(world: World) -> None:
     here, there = (EXPIRING.replace(b"<Rule>", b"<Rule><ID>%s</ID>" % name) for name in (b"one", b"other"))
     world.set("lifecycle", wanted_of(photos(lifecycle=here)).values["lifecycle"])
     assert world.import_bucket(photos(lifecycle=there)) == {}
+
+
+@pytest.mark.parametrize("is_minio", [True, False])
+@pytest.mark.parametrize("before", ["nothing", "an empty bucket", "objects", "a policy"])
+def test_a_bucket_from_minio_drops_leading_slashes_if_nothing_is_in_the_way(
+    world: World, before: str, is_minio: bool
+) -> None:
+    if before != "nothing":
+        world.machine.done(commands.CreateBucket(BucketName("photos"), ROOT, BucketConfiguration()))
+    if before == "objects":
+        world.machine.done(put(world.bucket.id, "k", "x"))
+    if before == "a policy":
+        world.machine.done(commands.PutPolicy("p", '{"Statement": {"Resource": "arn:aws:s3:::photos//a"}}'))
+    world.prepare(photos(is_minio=is_minio))
+    assert world.bucket.drops_leading_slash is (is_minio and before in ("nothing", "an empty bucket"))
+
+
+def test_a_later_pass_does_not_undo_the_choice_to_keep_leading_slashes(world: World) -> None:
+    world.import_bucket(WHOLE)
+    world.machine.done(commands.SetLeadingSlash(world.bucket.id, drops=False))
+    assert world.import_bucket(WHOLE) == {}
+    assert not world.bucket.drops_leading_slash
