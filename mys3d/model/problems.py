@@ -102,6 +102,7 @@ class Kind(enum.StrEnum):
     CERTIFICATE_EXPIRES = "certificate-expires"
     CERTIFICATE_UNUSABLE = "certificate-unusable"
     ACCESS_KEY_EXPIRES = "access-key-expires"
+    DENY_INEFFECTIVE = "deny-ineffective"
     DISK_FILLING = "disk-filling"
     MASS_CHANGE = "mass-change"
     SCHEDULE_WEAKENED = "schedule-weakened"

@@ -30,10 +30,10 @@ _OF_MINIO: Final = """
     PutObjectFanOut PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionTagging
     PutReplicationConfiguration ReplicateDelete ReplicateObject ReplicateTags ResetBucketReplicationState RestoreObject
 """
-_OF_ACCOUNTS: Final = ("s3:ListAllMyBuckets", "s3:GetAccountPublicAccessBlock", "s3:PutAccountPublicAccessBlock")
+OF_ACCOUNTS: Final = ("s3:ListAllMyBuckets", "s3:GetAccountPublicAccessBlock", "s3:PutAccountPublicAccessBlock")
 _MINIO: Final = {f"s3:{name}".lower(): f"s3:{name}" for name in _OF_MINIO.split()}
-_SPELLED: Final = {**of_buckets.SPELLED, **{name.lower(): name for name in _OF_ACCOUNTS}, **_MINIO}
-_ON_BUCKETS: Final = (*sorted(of_buckets.OF_BUCKETS | {name.lower() for name in _OF_ACCOUNTS}), GRANT_ON_CREATION)
+_SPELLED: Final = {**of_buckets.SPELLED, **{name.lower(): name for name in OF_ACCOUNTS}, **_MINIO}
+_ON_BUCKETS: Final = (*sorted(of_buckets.OF_BUCKETS | {name.lower() for name in OF_ACCOUNTS}), GRANT_ON_CREATION)
 _ON_OBJECTS: Final = (*sorted(of_buckets.OF_OBJECTS), GRANT_ON_UPLOAD, READ_VERSION)
 
 _GRANTS: Final = {GRANT_ON_UPLOAD: "s3:putobjectacl", GRANT_ON_CREATION: "s3:putbucketacl"}

@@ -1,4 +1,4 @@
-"""Policies of release 0.2 whose Deny protects less than it does at MinIO.
+"""Policies whose Deny can match nothing, and those of release 0.2 whose Deny protects less than it does at MinIO.
 
 Invariant: after its remedy a policy is no longer named. Release 0.2 did not record through which API a policy came, so
 one that was never meant for MinIO can be named too.
@@ -10,6 +10,7 @@ from itertools import islice
 
 from mys3d import limits
 from mys3d.admin.access.tag_warnings import all_policies
+from mys3d.duties.monitoring.deny_warnings import deny_problems, holders_with_warnings
 from mys3d.messages import Message
 from mys3d.model.access import is_minio_policy, is_scoped
 from mys3d.policy.stored import Kind, StoredPolicy, stored
@@ -30,6 +31,12 @@ def deny_warnings(reader: Reader) -> list[Message]:
     if len(weak) > limits.weak_denies_max:
         warnings[-1] = Message("policy_warnings.more-weaker-denies")
     return warnings
+
+
+def ineffective_deny_warnings(reader: Reader) -> list[Message]:
+    """What a status says of such policies, for more of them and from the present rows. Reads all policies."""
+    problems = (problem for holder in holders_with_warnings(reader) for problem in deny_problems(reader, holder))
+    return [problem.explanation.text for problem in islice(problems, limits.weak_denies_max)]
 
 
 def _weak(reader: Reader) -> Iterator[tuple[Message, Message, Message]]:

@@ -13,7 +13,7 @@ import trio
 
 from mys3d.admin import calls
 from mys3d.admin.access.audience_warnings import audience_warnings
-from mys3d.admin.access.deny_warnings import deny_warnings
+from mys3d.admin.access.deny_warnings import deny_warnings, ineffective_deny_warnings
 from mys3d.admin.access.tag_warnings import tag_warnings
 from mys3d.admin.calls import Diagnosis, LostObject, LostReport, ScrubAnswer
 from mys3d.admin.handlers import handles
@@ -62,6 +62,7 @@ async def examine(ports: Ports, missing: MissingCopies, advice: Callable[[], Ite
     warnings += await ports.registry.scan(tag_warnings)
     warnings += await ports.registry.scan(audience_warnings)
     warnings += await ports.registry.scan(deny_warnings)
+    warnings += await ports.registry.scan(ineffective_deny_warnings)
     warnings += map(verbatim, await trio.to_thread.run_sync(advice))
     return Diagnosis(tuple(sentences), sum(finding.rows_count for finding in findings), tuple(warnings), lost)
 

@@ -1,4 +1,4 @@
-"""Warnings that follow from the registry: targets, inventories and access keys.
+"""Warnings that follow from the registry: targets, inventories, access keys and policies.
 
 Invariant: a status reads only the few rows that may be in trouble, however many buckets and keys there are. Every node
 keeps the list of them, from applied commands and a slow scan. A warning is made from the present rows, so it ends at
@@ -17,6 +17,7 @@ from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.buckets.inventories import INVENTORIES, RUNS
 from mys3d.duties.buckets.snapshot_schedules import schedule_warnings
 from mys3d.duties.duty import Duty, on_commands
+from mys3d.duties.monitoring import deny_warnings
 from mys3d.duties.monitoring.node_warnings import time_of
 from mys3d.duties.replication.newer_replicas import HELD_BACK
 from mys3d.duties.window import closed_seconds
@@ -41,6 +42,7 @@ from mys3d.registry import (
 from mys3d.registry.buckets import PutDocument
 from mys3d.registry.commands import (
     ChangeKey,
+    Command,
     NoteKeyUses,
     RecordCopies,
     ResumeTargets,
@@ -279,14 +281,16 @@ def _is_due(key: Credential, now: int) -> bool:
     return is_in_use and -limits.key_expired_days <= (key.expires_at - now) / limits.day_ms <= limits.warning_ahead_days
 
 
-# The warnings of one bucket or access key.
+# The warnings of one bucket, access key or holder of policies.
 FINDERS: Final[Mapping[Kind, Callable[[Reader, Any, Instant], Iterator[Problem]]]] = {
     Kind.REPLICATION_FAILS: _of_replication,
     Kind.INVENTORY_FAILS: _of_inventories,
     Kind.SNAPSHOT_FAILS: schedule_warnings,
     Kind.ACCESS_KEY_EXPIRES: _of_key,
+    Kind.DENY_INEFFECTIVE: lambda reader, holder, _: deny_warnings.deny_problems(reader, holder),
 }
 _COMMANDS: Final = (ChangeKey, NoteKeyUses, PutDocument, RecordCopies, SetReplication, TakeScheduledSnapshot)
+_WATCHED: Final = frozenset[type[Command]]((*_COMMANDS, *deny_warnings.COMMANDS))
 
 
 class Watchlist:
@@ -299,7 +303,7 @@ class Watchlist:
         self.duty: Final = Duty(
             ports, "watchlist", self.look, lambda: self._scan_at - trio.current_time(), pace_seconds=1.0
         )
-        ports.registry.subscribe(self._on_applied, _COMMANDS)
+        ports.registry.subscribe(self._on_applied, _WATCHED)
         ports.registry.on_replaced(self._scan_soon)
         on_commands(ports.registry, (ResumeTargets,), self._scan_soon)
 
@@ -309,7 +313,7 @@ class Watchlist:
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         for entry in entries:
-            if type(entry.command) in _COMMANDS and (changed := _changed_by(entry.command)):
+            if type(entry.command) in _WATCHED and (changed := _changed_by(entry.command) + _holders_of(entry)):
                 self._changed.update(dict.fromkeys(changed))
                 self.duty.wake()
         if len(self._changed) > limits.watch_page_rows:
@@ -334,6 +338,7 @@ class Watchlist:
     async def _scan(self) -> None:
         scan, count = self._ports.registry.scan, limits.watch_page_rows
         await self._judge(await scan(_replicated))
+        await self._judge([(Kind.DENY_INEFFECTIVE, each) for each in await scan(deny_warnings.holders_with_warnings)])
         bucket: BucketId | None = BucketId(0)
         while bucket is not None:
             found, bucket = await scan(partial(RUNS.buckets, after=bucket, limit=count))
@@ -369,6 +374,10 @@ def _changed_by(command: object) -> list[tuple[Kind, int | str]]:
         case TakeScheduledSnapshot():  # a refused one is retried every minute, so it needs no scan
             return [(Kind.SNAPSHOT_FAILS, command.bucket)]
     return []
+
+
+def _holders_of(entry: AppliedEntry) -> list[tuple[Kind, int | str]]:
+    return [(Kind.DENY_INEFFECTIVE, holder) for holder in deny_warnings.holders_changed_by(entry.command)]
 
 
 def _replicated(reader: Reader) -> list[tuple[Kind, int | str]]:
