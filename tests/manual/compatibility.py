@@ -93,9 +93,9 @@ _AREAS = """
 
 A cluster of three nodes passes **{passed} of {tests}** tests of {suite}, revision `{revision}`
 (`make s3-tests EXTENDED=1`). Without the tests of accounts, STS, tenants, Signature Version 2 headers and Ceph
-extensions, 707 tests remain, and 19 of them fail: the first 19 in the list of failures below. Only one of the 24 cases
+extensions, 707 tests remain, and 47 of them fail: the first 47 in the list of failures below. Only one of the 24 cases
 of `test_lifecycle_transition_encrypted` is run. Half of them transition to a warmer storage class, which mys3d refuses,
-as Amazon S3 does.
+as Amazon S3 does. Where Amazon's answer is known and the suite expects another, mys3d fails the test on purpose.
 
 | area | passed | failed | skipped |
 |---|---:|---:|---:|
@@ -175,6 +175,14 @@ def _done(found: dict[str, Any] | None) -> str:
 
 # Why tests fail, by a pattern of their names. The first that matches counts.
 _FAILING = {
+    "acl_canned|grant_group_read|versioned_object_acl": "expects groups before the owner in an ACL, unlike at Amazon",
+    "test_(object|multipart)_checksum_(sha256|crc64nvme)": "expects `BadDigest` for a malformed checksum, where Amazon "
+    "returns `InvalidRequest`",
+    "_get_part": "expects 400 for a part that does not exist, where Amazon returns 416",
+    "sse_c_(other_key|multipart_bad_download)": "expects 400 for a wrong SSE-C key, where Amazon returns 403",
+    "multipart_upload_empty": "expects `MalformedXML` for a list without parts, where Amazon returns `InvalidRequest`",
+    "put_excess_tags": "expects `InvalidTag` for 11 tags, where Amazon returns `BadRequest`",
+    "delete_objects?_(current_)?if_match$": "expects no 404 for `If-Match` on a missing object, unlike at Amazon",
     "resend_first_finishes_last": "completes an upload with one part listed twice",
     r"copy_part_enc.*-sse-c-STANDARD": "expects an SSE-C upload to need its key to be completed, unlike at Amazon",
     "cksum_helper_sha|multipart_checksum_object_attr": "expects GetObjectAttributes to append the count of parts to a "

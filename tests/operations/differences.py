@@ -54,6 +54,14 @@ BEYOND: Final[Mapping[str, str]] = {
 }
 
 _SUITE: Final = "ceph/s3-tests expects it"
+_EARLIER: Final = "earlier releases accepted it"
+_BOTH: Final = "both refuse it"
+_UNKNOWN: Final = "not known"
+
+
+def _reported(answer: str) -> str:
+    return f"{answer} in the tests of other stores; not confirmed"
+
 
 # Of which request: what S3 answers, what mys3d does, and why.
 OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
@@ -63,7 +71,6 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "a type guessed from its key, such as `image/jpeg`",
         "browsers can then display it; `s3.guess_types = false` turns it off",
     ),
-    ("GetObject, HeadObject: `partNumber` above the last part", "416 `InvalidPartNumber`", "400 `InvalidPart`", _SUITE),
     (
         "GetObject of an object in an archive storage class",
         "403 `InvalidObjectState` until it is restored",
@@ -82,7 +89,6 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "416 `InvalidRange`",
         _SUITE,
     ),
-    ("a checksum that is not base64, or has another length", "400 `InvalidRequest`", "400 `BadDigest`", _SUITE),
     (
         "a new bucket",
         "ACLs are off (`BucketOwnerEnforced`), public access is blocked",
@@ -115,7 +121,61 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "returned in UTF-8",
         "headers are stored and replicated as text",
     ),
-    ("ACLs: the order of grants", "the owner first", "groups first", _SUITE),
+    (
+        "ACLs: the order of grants that a request lists",
+        "as they were given",
+        "users before groups",
+        "ACLs are stored in the order of release 0.2",
+    ),
+    (
+        "bucket policies: a wildcard that matches no action, such as `s3:Delte*`; an action that fits none of its "
+        "statement's resources, such as `s3:DeleteObject*` on `arn:aws:s3:::b`",
+        "400 `MalformedPolicy`",
+        "accepted, except a Deny of an unfit action without a wildcard. **Such a Deny protects nothing**, so `status`, "
+        "`doctor` and the console [warn of it](status.md)",
+        "policies that earlier releases accepted stay usable",
+    ),
+    (
+        "a key that begins with `/`, in a bucket that [drops leading slashes](leading-slashes.md)",
+        "another object than the key without it",
+        "the same object",
+        "programs that were written for MinIO find their objects",
+    ),
+    (
+        "ListBuckets without credentials",
+        "refused",
+        "200 and an empty list, unless `minio_habits` is on",
+        _EARLIER,
+    ),
+    ("GetBucketPolicyStatus: a bucket without a policy", "404 `NoSuchBucketPolicy`", "200", _EARLIER),
+    (
+        "a delete with `If-Match` of a missing object, until all nodes run 0.14",
+        "404 `NoSuchKey`",
+        "success, or 412 for the ETag of a delete marker",
+        "all nodes must decide alike",
+    ),
+    ("a delete with `If-Match` and the ID of a missing version", _UNKNOWN, "success", _SUITE),
+    ("presigned URLs: a negative `X-Amz-Expires`", _reported("400 `AuthorizationQueryParametersError`"), "403", _BOTH),
+    (
+        "CompleteMultipartUpload: a negative `PartNumber`",
+        _reported("400 `InvalidArgument`"),
+        "400 `MalformedXML`",
+        _BOTH,
+    ),
+    (
+        "form uploads: a malformed `x-amz-date`",
+        _reported("400 `InvalidArgument`"),
+        "400 `AuthorizationQueryParametersError`",
+        _BOTH,
+    ),
+    (
+        "an `aws-chunked` body that ends before its declared trailer",
+        _reported("400 `IncompleteBody`"),
+        "400 `MalformedTrailerError`",
+        _BOTH,
+    ),
+    ("PutObjectLockConfiguration: no body", _reported("400 `MissingRequestBodyError`"), "400 `MalformedXML`", _BOTH),
+    ("PutBucketCors: an `AllowedHeader` with a space", _reported("400 `InvalidRequest`"), "accepted", _EARLIER),
     (
         "an object that someone else wrote to your bucket",
         "its writer may keep you from reading it, unless the bucket enforces its owner",
@@ -221,11 +281,10 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "such a copy reads no bytes, so no client times out",
     ),
     ("PutBucketLogging: the target is in another region", "403", "accepted", "one cluster serves all regions"),
-    ("CompleteMultipartUpload: no parts", "400 `InvalidRequest`", "400 `MalformedXML`", _SUITE),
     (
         "composite uploads whose parts have no checksums; a checksum in both a header and a trailer; chunks below "
         "8 KiB; `x-amz-bypass-governance-retention` without object lock; several fields in one POST policy condition; "
-        "`response-*` beyond Latin-1; a wildcard that matches no action",
+        "`response-*` beyond Latin-1",
         "400",
         "accepted",
         "they do no harm, and release 0.2 accepted them",
@@ -237,7 +296,6 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "the object gets a checksum of that algorithm",
         "the request asks for it",
     ),
-    ("GetObject: a wrong SSE-C key", "403 `AccessDenied`", "400 `InvalidRequest`", _SUITE),
     (
         "GetObjectLegalHold: a version with a retention period whose legal hold was never set",
         "404 `NoSuchObjectLockConfiguration`",
