@@ -105,8 +105,8 @@ async def test_every_field_of_s3_may_be_asked_for(lists: Any) -> None:
     owner = (await lists("GET", "/photos?acl")).xml["Owner"]["ID"]
     grants = json.loads(b64decode(row.pop("ObjectAccessControlList")))["grants"]
     assert [(each["type"], each["permission"]) for each in grants] == [
-        ("Group", "READ"),
         ("CanonicalUser", "FULL_CONTROL"),
+        ("Group", "READ"),
     ]
     assert {name: value for name, value in row.items() if value} == {
         "Bucket": "photos",

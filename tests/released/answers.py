@@ -139,8 +139,15 @@ def _is_corrected(before: Any, now: Any, where: str) -> bool:
     return now is None and _LEFT_OUT.search(where) is not None
 
 
+def _users_first(grants: list[Any]) -> list[Any]:
+    """Releases up to 0.13 listed the groups first, as the changelog of 0.14 says."""
+    return sorted(grants, key=lambda grant: grant["Grantee"]["Type"] == "Group")
+
+
 def lost(before: Any, now: Any, where: str = "") -> Iterator[str]:
     """What was told before and is told otherwise now, or not at all. That more is told is no loss."""
+    if where.endswith("/Grants") and isinstance(before, list) and isinstance(now, list):
+        before, now = _users_first(before), _users_first(now)
     if isinstance(before, dict) and isinstance(now, dict):
         for name, value in before.items():
             if name != "used_at":  # nodes record the use of a key in the background, also between two questions
