@@ -85,6 +85,7 @@ def server(
     """
     for path in paths:
         refuse_bare_word(path)
+    paths = tuple(map(_path_in_minios_image, paths))
     reading = Reading(lambda path: path.expanduser().is_file())
     try:
         flags: dict[str, Any] = {name: (text, "PATHS") for name, text in volumes(paths).items()}
@@ -117,6 +118,15 @@ def server(
         join_here(config, *source_of(None, None), until_stdin_closes=until_stdin_closes, words=words)
         return
     run_here(config, is_member=has_token, is_new=new_cluster, until_stdin_closes=until_stdin_closes, words=words)
+
+
+def _path_in_minios_image(path: str) -> str:
+    """Return what a relative path meant to MinIO, if its volume is there: its image starts in /, and ours in /data."""
+    here = os.environ.get("MYS3D_DEFAULT_DATA")
+    if os.path.isabs(path) or not here or here != os.getcwd() or os.path.exists(Path(path, IDENTITY_NAME)):
+        return path
+    meant = Path(here).parent / path
+    return str(meant) if any(os.path.exists(meant / name) for name in (MINIO_NAME, BESIDE_MINIO)) else path
 
 
 def _with_free_ports(flags: dict[str, Any]) -> NodeConfig:

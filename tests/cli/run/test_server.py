@@ -112,6 +112,29 @@ def test_a_directory_of_minio_that_cannot_be_taken_over_is_left_alone(mys3d: Any
     assert "mys3d import http://" in result.stderr
 
 
+@pytest.mark.parametrize(
+    ("is_image", "files", "expected"),
+    [
+        (True, ["export/.minio.sys"], "export/.mys3d"),
+        (True, [], "data/export"),
+        (True, ["export/.minio.sys", "data/export/identity"], "data/export"),
+        (False, ["export/.minio.sys"], "data/export"),
+    ],
+)
+def test_in_the_image_a_relative_path_finds_the_volume_that_minio_had(
+    mys3d: Any, started: list[NodeConfig], tmp_path: Path, monkeypatch: Any, is_image: bool, files: list, expected: str
+) -> None:
+    (tmp_path / "data").mkdir()
+    for name in files:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    monkeypatch.chdir(tmp_path / "data")
+    if is_image:
+        monkeypatch.setenv("MYS3D_DEFAULT_DATA", str(tmp_path / "data"))
+    assert mys3d("server", "./export").exit_code == 0
+    assert started[0].data == tmp_path / expected
+
+
 def test_the_refusal_of_a_minio_volume_names_its_import(mys3d: Any, tmp_path: Path) -> None:
     (tmp_path / "my data" / ".minio.sys").mkdir(parents=True)
     (tmp_path / "my data" / ".minio.sys" / "format.json").write_text('{"format": "xl-single", "xl": {"sets": [["a"]]}}')
