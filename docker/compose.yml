@@ -31,15 +31,26 @@ services:
 
   # Types `mys3d token` twice, once n1 serves. It shares the process table of n1, by which the command line tells a
   # running node from a dead one, and its network, to reach the admin port on loopback. A token that n2 or n3 do not need
-  # any more expires within the hour.
+  # any more expires within the hour. After the first time it must not wait, because n1 then serves only together with
+  # another node, and those wait for this service.
   tokens:
     image: mys3d
     depends_on:
-      n1: {condition: service_healthy}
+      n1: {condition: service_started}
     network_mode: service:n1
     pid: service:n1
     volumes: ["n1:/data", "tokens:/tokens"]
-    entrypoint: ["sh", "-ec", "umask 077; for node in n2 n3; do mys3d token > /tokens/$$node; done"]
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        for attempt in $$(seq 100); do
+          if mys3d-ready; then break; fi
+          if [ -s /tokens/n3 ]; then exit 0; fi
+          sleep 2
+        done
+        umask 077
+        for node in n2 n3; do mys3d token > /tokens/$$node; done
     command: []
     healthcheck: {disable: true}
 

@@ -127,11 +127,30 @@ def test_compose_forms_three_nodes_by_tokens() -> None:
     services = compose()["services"]
     assert set(services) == {"n1", "n2", "n3", "tokens"}
     assert "mys3d token > /tokens/$$node" in services["tokens"]["entrypoint"][-1]
-    assert services["tokens"]["depends_on"]["n1"]["condition"] == "service_healthy"
+    assert services["tokens"]["depends_on"]["n1"]["condition"] == "service_started"
     assert "MYS3D_TOKEN_FILE" not in services["n1"]["environment"]
     for name in ("n2", "n3"):
         assert services[name]["environment"]["MYS3D_TOKEN_FILE"] == f"/tokens/{name}"
         assert services[name]["depends_on"]["tokens"]["condition"] == "service_completed_successfully"
+
+
+@pytest.mark.parametrize(
+    ("has_tokens", "failures_count", "token"), [(False, 3, "new\n"), (True, 0, "new\n"), (True, 1000, "old\n")]
+)
+def test_compose_waits_for_the_first_node_only_the_first_time(
+    tmp_path: Path, has_tokens: bool, failures_count: int, token: str
+) -> None:
+    """After `down`, the first node is not ready until the others run."""
+    ready = f"echo >> {tmp_path}/asked; [ $(wc -l < {tmp_path}/asked) -gt {failures_count} ]"
+    for name, text in {"mys3d-ready": ready, "mys3d": "mys3d-ready && echo new", "sleep": ""}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    for node in ("n2", "n3") if has_tokens else ():
+        (tmp_path / node).write_text("old\n")
+    *shell, script = compose()["services"]["tokens"]["entrypoint"]
+    script = script.replace("$$", "$").replace("/tokens", str(tmp_path))
+    subprocess.run([*shell, script], env={"PATH": f"{tmp_path}:{os.defpath}"}, check=True)
+    assert [(tmp_path / node).read_text() for node in ("n2", "n3")] == [token, token]
 
 
 def test_compose_gives_each_node_its_own_volume_zone_and_port() -> None:
