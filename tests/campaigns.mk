@@ -22,7 +22,8 @@ release-check: ## Run every proof on this commit, or continue doing so; ONLY=tes
 
 campaign-tools: ## Install the programs that the campaigns for root need (root, Debian)
 	apt-get install -y iproute2 iptables e2fsprogs xfsprogs btrfs-progs util-linux fuse3 strace buildah \
-		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio faketime mergerfs lxcfs
+		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio faketime mergerfs lxcfs \
+		docker.io podman slirp4netns uidmap
 
 ##@ Campaigns: nodes and networks fail
 
@@ -295,10 +296,19 @@ publishing: setup ## Lint the workflows, and publish to a package index and a re
 image-test: export MYS3D_IMAGE ?= localhost/mys3d-image-test
 image-test: setup ## Build the container image and try it (root)
 	@sh tests/image/build.sh $$MYS3D_IMAGE $(BUILD)
-	@$(campaign) tests/image $(ARGS)
+	@$(campaign) tests/image/test_image.py tests/image/test_bind_mounts.py $(ARGS)
 
 bench-others: setup ## Check that the other stores of the benchmark start, on loopback and on a network (root)
 	@PATH=$$($(BIN)/python -m bench.stores minio garage seaweedfs) && $(campaign) tests/cli/bench tests/bench $(ARGS)
+
+##@ Campaigns: containers
+
+# Both need a base image, as image-test does, and take its BUILD.
+docker-manual: setup ## Run the Docker commands of the README and the manual, and the README's under rootless Podman (root)
+	@$(campaign) tests/image/test_manual.py $(ARGS)
+
+docker-from-minio: setup ## Replace MinIO in six Compose files and go back; kill the import and fill its volume (root)
+	@$(campaign) tests/image/test_from_minio.py $(ARGS)
 
 ##@ Campaigns: moving from MinIO
 
