@@ -19,6 +19,7 @@ TOML_NAME: Final = "cluster.toml"
 DATA_NAME: Final = "mys3d-data"
 BESIDE_MINIO: Final = ".mys3d"  # the node's directory on a disk that MinIO uses too, as the manual names it
 TAKEOVER_NAME: Final = "takeover.json"  # in that directory, if the node has taken over the volume around it
+EMPTIED_NAME: Final = ".mys3d-deleted-files"  # in a volume of MinIO, once objects that a node has copied are deleted
 DOTENV_NAME: Final = ".env"
 IDENTITY_NAME: Final = "identity"
 IDENTITY_MARK: Final = {1: 2}  # its format in releases before 0.14, and ours, which they refuse

@@ -39,6 +39,7 @@ class Importing:
         self._ports, self._services, self._open = ports, services, opener
         self._pause_seconds = limits.import_retry_seconds
         self.turn: Final = trio.Lock()  # while another task holds it, no job is taken up
+        self.withheld_job = 0  # it is about to be cancelled, and must not go on meanwhile
         changes = (BeginImport, ConfirmImport, FinishImport)
         self.duty: Final = Duty(ports, "import", self.look, self._rest_seconds, changes=changes)
         ports.registry.on_replaced(self.duty.wake)
@@ -51,7 +52,7 @@ class Importing:
 
     def _own_job(self) -> Import | None:
         job = imports.current(self._ports.registry.view())
-        if job is None or not job.phase.is_running:
+        if job is None or not job.phase.is_running or job.id == self.withheld_job:
             return None
         return (
             job if (job.options.node == self._ports.node if job.options.node else is_in_charge(self._ports)) else None

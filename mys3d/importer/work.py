@@ -1,7 +1,7 @@
 """Connects an import to its source, runs it, and saves its progress meanwhile."""
 
+import os
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin.transfer import import_control
 from mys3d.api.services import Services
+from mys3d.config.sources import EMPTIED_NAME
 from mys3d.errors import Unavailable
 from mys3d.importer.job import Job
 from mys3d.importer.live.store import open_store
@@ -32,19 +33,12 @@ OwnJob = Callable[[], Import | None]  # the job that this node has to run now
 
 async def open_source(ports: Ports, options: Options, address: Address, credentials: Credentials) -> Source:
     if options.node:
-        takeover = ports.takeover()
-        await takeover.refresh()
-        if (state := takeover.state) and not state.can_go_back and not (options.keeps_deleted or options.only_compares):
-            await trio.to_thread.run_sync(_refuse_same, Path(options.address), Path(state.path))
+        # What is missing in a volume whose files we have deleted was not deleted by a client.
+        is_emptied = await trio.to_thread.run_sync(os.path.lexists, Path(options.address, EMPTIED_NAME))
+        if is_emptied and not (options.keeps_deleted or options.only_compares):
+            raise Unusable(Message("takeover.files-deleted", path=options.address))
         return await open_volume(ports, Path(options.address))
     return await open_store(ports, address, credentials)
-
-
-def _refuse_same(source: Path, emptied: Path) -> None:
-    """What is missing in a volume whose files we have deleted was not deleted by a client. Raises Unusable."""
-    with suppress(OSError):  # opening the source reports it
-        if source.samefile(emptied):
-            raise Unusable(Message("takeover.files-deleted", path=source))
 
 
 async def run_import(ports: Ports, services: Services, opener: OpenSource, progress: Progress, own_job: OwnJob) -> None:

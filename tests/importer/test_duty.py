@@ -65,3 +65,11 @@ async def test_another_store_at_the_same_address_is_not_copied(move):
     move.old.identity = "old"
     await move.importing.look()
     assert (move.job.phase, move.job.error, move.job.copied.copied_versions) == (Phase.DONE, "", 1)
+
+
+async def test_a_job_that_is_withheld_does_not_go_on(move) -> None:
+    move.old.put("key", b"data")
+    move.importing.withheld_job = (await move.plan()).id
+    await import_control.confirm(move.ports, move.job.id)
+    await move.importing.look()
+    assert (move.job.phase, move.bucket) == (Phase.COPYING, None)

@@ -36,3 +36,4 @@ class ListImportRecords(Request[ImportRecords], frozen=True):
 
     bucket: Bucket
     after: Annotated[str, Meta(description="Continue: `after` of the previous response.")] = ""
+    deleted: Annotated[bool, Meta(description="Also those that this cluster no longer has.")] = False

@@ -22,6 +22,7 @@ from mys3d.duties.membership.key_rotation import renew
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -66,6 +67,8 @@ async def new_token(
     ports: Ports, keys: Keychain, join_token: Callable[[bytes], str], request: calls.NewToken
 ) -> calls.NewJoinToken:
     """Raises Rejected (the member to replace is unknown, or answers), Unavailable, OutcomeUnknown."""
+    if (takeover := ports.takeover().state) is not None and not takeover.is_complete:
+        raise Rejected(Reason.STILL_NEEDED, Message("takeover.no-token", path=takeover.path))
     replaces = None
     if request.replace:
         await ports.registry.barrier()

@@ -26,16 +26,19 @@ async def accept_takeover(ports: Ports, request: calls.AcceptTakeover) -> Takeov
 
 @handles(calls.ListImportRecords)
 async def list_records(ports: Ports, request: calls.ListImportRecords) -> ImportRecords:
-    """A version that a client has deleted since keeps its record. A bucket that was deleted has none."""
+    """A bucket that was deleted has no records."""
     await ports.registry.barrier()
     view = ports.registry.view()
     bucket = queries.bucket(view, BucketName(request.bucket))
     if bucket is None or imports.is_forgetting(view):
         return ImportRecords({}, "")
     page = await ports.registry.scan(partial(imported.local_page, bucket=bucket.id, after=request.after))
-    versions = {
-        str(local.key): [(it.source + it.stamp + it.state).hex() for it in local.ledger.values() if not it.failure]
-        for local in page
-        if local.ledger
-    }
+    versions = {str(local.key): records for local in page if (records := _records_of(local, request.deleted))}
     return ImportRecords(versions, page[-1].key if page else "")
+
+
+def _records_of(local: imported.LocalKey, includes_deleted: bool) -> list[str]:
+    """A record does not say why its version is gone: a client may have deleted it, or it was given up as lost."""
+    present = {version.id for version in local.versions}
+    entries = (entry for version, entry in local.ledger.items() if includes_deleted or version in present)
+    return [(entry.source + entry.stamp + entry.state).hex() for entry in entries if not entry.failure]

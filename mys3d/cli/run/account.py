@@ -8,9 +8,11 @@ account in MYS3D_ACCOUNT, nothing is changed.
 import ctypes
 import os
 import stat
+from itertools import islice
 from pathlib import Path
 from typing import Final
 
+from mys3d import limits
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.config import NodeConfig
@@ -32,7 +34,8 @@ def settle(config: NodeConfig) -> None:
     if not named.isdecimal():
         raise Failure(f"{VARIABLE} is the number of a user, found {named}", code=Exit.CONFIG)
     if os.geteuid() == 0 and named != "0" and not _is_mapped():
-        user, group = (_reader_of_volume if config.has_takeover else _owner_of)(config.data, int(named))
+        is_in_volume = config.has_takeover and config.data == config.named_data
+        user, group = (_reader_of_volume if is_in_volume else _owner_of)(config.data, int(named))
         try:
             if user:
                 _hand_over(config, user, group)
@@ -66,7 +69,12 @@ def _reader_of_volume(data: Path, default: int) -> tuple[int, int]:
     Where only root can, the node stays root, as MinIO was.
     """
     volume, system = data.parent, data.parent / ".minio.sys"
-    needed = {volume: stat.S_IROTH | stat.S_IXOTH, system: stat.S_IXOTH, system / "format.json": stat.S_IROTH}
+    buckets = [
+        each for each in islice(volume.iterdir(), limits.minio_batch_keys) if (system / "buckets" / each.name).exists()
+    ]
+    needed = dict.fromkeys([volume, system, *buckets], stat.S_IROTH | stat.S_IXOTH) | {
+        system / "format.json": stat.S_IROTH
+    }
     found = [(path.stat(), bits) for path, bits in needed.items() if path.exists()]
     owners = [_owner_of(path, 0) for path in (data, system, volume)]
     for user, group in (*(each for each in owners if each[0]), (default, default)):

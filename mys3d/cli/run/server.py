@@ -14,6 +14,7 @@ import click
 
 from mys3d import limits
 from mys3d.cli.configuration import config_of
+from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME
 from mys3d.cli.output import echo
 from mys3d.cli.profiles import refuse_profile
@@ -24,7 +25,7 @@ from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import MinioHabits
 from mys3d.config.minio_server import ANY_PORT, OPTIONS, Option, Reading, in_gnu_style, read_options, volumes
-from mys3d.config.sources import BESIDE_MINIO
+from mys3d.config.sources import BESIDE_MINIO, EMPTIED_NAME
 from mys3d.model.names import parse_bucket_name
 from mys3d.node.identity import belongings
 from mys3d.node.ownership.local_nodes import is_noted
@@ -62,12 +63,18 @@ class _MinioCommand(click.Command):
 @click.option(
     "--new-cluster", is_flag=True, help="Create a cluster in PATH even if PATH or this machine had a node before."
 )
+@click.option(
+    "--take-over-again",
+    is_flag=True,
+    help="Take over MinIO's volume although an earlier takeover is gone. It has no effect once the node exists.",
+)
 @accept_option
 @temporary_option
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
 def server(
     paths: tuple[str, ...],
     new_cluster: bool,
+    take_over_again: bool,
     accepted_loss: int,
     temporary: bool,
     until_stdin_closes: bool,
@@ -117,7 +124,8 @@ def server(
     if has_token and not (config.data / IDENTITY_NAME).exists():
         join_here(config, *source_of(None, None), until_stdin_closes=until_stdin_closes, words=words)
         return
-    run_here(config, is_member=has_token, is_new=new_cluster, until_stdin_closes=until_stdin_closes, words=words)
+    is_new = new_cluster or _may_repeat_takeover(config, take_over_again)
+    run_here(config, is_member=has_token, is_new=is_new, until_stdin_closes=until_stdin_closes, words=words)
 
 
 def _path_in_minios_image(path: str) -> str:
@@ -144,6 +152,16 @@ def _with_free_ports(flags: dict[str, Any]) -> NodeConfig:
     return config_of(flags | moved) if moved else config
 
 
+def _may_repeat_takeover(config: NodeConfig, is_asked: bool) -> bool:
+    """End the command if an earlier node has emptied the volume, so that a new one would serve what is left."""
+    volume = config.named_data.parent
+    if config.has_takeover and not is_asked and os.path.lexists(volume / EMPTIED_NAME):
+        message = f"the objects of {volume} were deleted after a takeover, and its node in {config.named_data} is gone"
+        hint = "restore that directory from a backup; to take over what is left, add --take-over-again"
+        raise Failure(message, hint, Exit.REFUSED)
+    return config.has_takeover and is_asked
+
+
 def _has_token() -> bool:
     return bool(os.environ.get("MYS3D_TOKEN") or os.environ.get("MYS3D_TOKEN_FILE"))
 
@@ -151,7 +169,7 @@ def _has_token() -> bool:
 def _volume_of_minio(flags: dict[str, Any], *, is_new: bool) -> Path | None:
     """Return the directory that was named, if the node belongs in a hidden directory of it. None: it does not.
 
-    --new-cluster begins an empty cluster in the volume itself, as in earlier releases, unless it repeats a takeover.
+    --new-cluster begins an empty cluster in the volume itself, as in earlier releases.
     """
     named = config_of(flags | ({"port": ("9000", "PATHS")} if flags.get("port", ("",))[0] == ANY_PORT else {}))
     volume, inner = named.named_data, named.named_data / BESIDE_MINIO
@@ -160,9 +178,12 @@ def _volume_of_minio(flags: dict[str, Any], *, is_new: bool) -> Path | None:
         return None
     if os.path.exists(inner / IDENTITY_NAME):
         return volume
+    if is_new:
+        return None
     if is_noted(inner, named.state):  # the start finds a mirror of that node, or says what has become of it
-        return volume if not is_new or os.path.exists(volume / MINIO_NAME) else None
-    return volume if os.path.exists(volume / MINIO_NAME) and not is_new and not _has_token() else None
+        return volume
+    has_minio = os.path.exists(volume / MINIO_NAME) or os.path.lexists(volume / EMPTIED_NAME)
+    return volume if has_minio and not _has_token() else None
 
 
 def _folders(config: NodeConfig, volume: Path | None) -> list[str]:

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import click
 
+from mys3d import limits
 from mys3d.cli.configuration import announce, config_of, node_options, only_node
 from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, as_failures, failure_of
 from mys3d.cli.installed_service import NAME, installed_service, is_the_service
@@ -33,6 +34,7 @@ from mys3d.config.saved_text import encoding_of
 from mys3d.config.sources import TAKEOVER_NAME
 from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists
+from mys3d.node.mirror_lists.at_once import at_once
 
 MINIO_NAME: Final = ".minio.sys"  # in each directory that MinIO has used
 
@@ -107,11 +109,19 @@ def run_here(
     _refuse_node_of_service(config)
     _refuse_beginning(config, is_member, is_new)
     _refuse_ports(config)
-    if config.has_takeover or (config.data == config.named_data and exists(config.data / TAKEOVER_NAME)):
+    if config.has_takeover or _has_record_of_takeover(config):
         from mys3d.cli.run.takeover import checked
 
         config = checked(config, until_stdin_closes=until_stdin_closes)
     _serve(config, None, until_stdin_closes, words)
+
+
+def _has_record_of_takeover(config: NodeConfig) -> bool:
+    """If the node starts from a mirror, the disk with MinIO's volume may have failed, and may hang."""
+    path = config.named_data / TAKEOVER_NAME
+    if config.data == config.named_data:
+        return exists(path)
+    return at_once([partial(exists, path)], limits.mirror_doubted_seconds) == [True]
 
 
 def run_temporary(config: NodeConfig, *, until_stdin_closes: bool, words: Sequence[str] = ()) -> None:
@@ -248,7 +258,7 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
         otherwise = (
             f"a new cluster can begin only after the blobs in {taken} were moved away" if taken else doubt.otherwise
         )
-        otherwise = "to take the volume over again, add --new-cluster" if config.has_takeover else otherwise
+        otherwise = "to take the volume over again, add --take-over-again" if config.has_takeover else otherwise
         why, remedy = doubt.why.sentence_and_hint()
         raise Failure(why, remedy if is_member else f"{remedy}; {otherwise}", Exit.REFUSED)
     if is_member:

@@ -23,7 +23,7 @@ from mys3d.cli.run.serving import run_until_stopped
 from mys3d.cli.suggestions import data_words
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import DropLeadingSlash, MinioAccess
-from mys3d.config.sources import IDENTITY_NAME
+from mys3d.config.sources import EMPTIED_NAME, IDENTITY_NAME
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists, sync_folder
 from mys3d.importer.source import Unreadable, Unusable
@@ -48,12 +48,23 @@ def checked(config: NodeConfig, *, until_stdin_closes: bool) -> NodeConfig:
         record = records.load(folder) if exists(config.data / IDENTITY_NAME) else None
         if record is None:
             _begin(config, until_stdin_closes)
-        elif (activity := activity_of(folder.parent).digest) not in ("", record.activity):
+        elif (activity := _activity(folder.parent, record)) not in ("", record.activity):
             if record.stage is Stage.COMPLETE and not exists(folder.parent / _FORMAT_FILE):  # it is being removed
                 records.save(folder, replace(record, activity=activity, deletion=Deletion.ENDED))
             else:
                 _compare(config, record, until_stdin_closes)
     return with_fields(config, has_takeover=True, cluster_defaults={**config.cluster_defaults, **_SETTINGS})
+
+
+def _activity(volume: Path, record: Record) -> str:
+    """Empty: there is nothing to compare. A node that has all it needs starts even if it cannot read MinIO's files."""
+    try:
+        return activity_of(volume).digest
+    except Unavailable as error:
+        if record.stage is not Stage.COMPLETE:
+            raise
+        echo(f"mys3d: warning: changes that MinIO may have made are not noticed: {error}", err=True)
+        return ""
 
 
 @contextmanager
@@ -72,7 +83,7 @@ def volume_failures() -> Iterator[None]:
 def _begin(config: NodeConfig, until_stdin_closes: bool) -> None:
     folder, now = config.named_data, MachineClock().now()
     echo(f"mys3d: checking the volume of MinIO in {folder.parent}, before it is taken over", err=True)
-    activity, contents = _survey(config, now, until_stdin_closes, is_first=True)
+    activity, contents = _survey(config, now, until_stdin_closes)
     _refuse_without_room(config, contents)
     totals, versioned = contents.totals, [name for name, each in contents.buckets.items() if each.is_versioned]
     found = f"{counted(len(contents.buckets), 'bucket')} with {counted(totals.keys, 'object')}, {size(totals.bytes)}"
@@ -87,7 +98,10 @@ def _begin(config: NodeConfig, until_stdin_closes: bool) -> None:
     settle(with_fields(config, has_takeover=True))
     folder.mkdir(mode=0o700, exist_ok=True)
     sync_folder(folder.parent)
-    records.save(folder, Record(records.FORMAT, Stage.IMPORTING, now, activity, contents))
+    if exists(folder / IDENTITY_NAME):
+        raise Failure(f"another process has begun the takeover of {folder.parent} meanwhile", code=Exit.REFUSED)
+    deletion = Deletion.BEGUN if exists(folder.parent / EMPTIED_NAME) else Deletion.NONE
+    records.save(folder, Record(records.FORMAT, Stage.IMPORTING, now, activity, contents, deletion=deletion))
 
 
 def _compare(config: NodeConfig, record: Record, until_stdin_closes: bool) -> None:
@@ -96,7 +110,7 @@ def _compare(config: NodeConfig, record: Record, until_stdin_closes: bool) -> No
 
     folder = config.named_data
     echo(f"mys3d: MinIO has run on {folder.parent} since the takeover began: looking for changes", err=True)
-    activity, contents = _survey(config, record.began_at, until_stdin_closes, is_first=record.stage is Stage.IMPORTING)
+    activity, contents = _survey(config, record.began_at, until_stdin_closes)
     found = list(changes(record.contents, contents))
     if found and record.stage is not Stage.IMPORTING:
         message = f"MinIO has changed {folder.parent} since the takeover, and this node does not have these changes"
@@ -106,7 +120,9 @@ def _compare(config: NodeConfig, record: Record, until_stdin_closes: bool) -> No
             f"{data_words(folder.parent)}`"
         )
         raise Failure(message, hint, Exit.REFUSED, "\n".join(map(escape, change_lines(found))))
-    records.save(folder, replace(record, activity=activity, contents=contents, job=0 if found else record.job))
+    if records.load(folder) != record:
+        raise Failure(f"another process has changed the takeover of {folder.parent} meanwhile", code=Exit.REFUSED)
+    records.save(folder, replace(record.superseded() if found else record, activity=activity, contents=contents))
 
 
 def change_lines(found: list[Message]) -> list[str]:
@@ -114,7 +130,7 @@ def change_lines(found: list[Message]) -> list[str]:
     return [*(f"  {each}" for each in shown), *([f"  and {rest_count:,} more"] if rest_count > 0 else [])]
 
 
-def _survey(config: NodeConfig, began_at: Instant, until_stdin_closes: bool, *, is_first: bool) -> tuple[str, Contents]:
+def _survey(config: NodeConfig, began_at: Instant, until_stdin_closes: bool) -> tuple[str, Contents]:
     """Walk the volume, and answer probes meanwhile, because that may take longer than they wait."""
     from mys3d.web.takeover import serve_without_node
 
@@ -124,7 +140,7 @@ def _survey(config: NodeConfig, began_at: Instant, until_stdin_closes: bool, *, 
         with volume_failures():
             async with trio.open_nursery() as nursery:
                 await nursery.start(serve_without_node, config)
-                found.append(await survey_of_stopped(config, began_at, is_first=is_first))
+                found.append(await survey_of_stopped(config, began_at))
                 nursery.cancel_scope.cancel()
 
     run_until_stopped(run, until_stdin_closes=until_stdin_closes)
@@ -133,7 +149,9 @@ def _survey(config: NodeConfig, began_at: Instant, until_stdin_closes: bool, *, 
     return found[0]
 
 
-async def survey_of_stopped(config: NodeConfig, began_at: Instant, *, is_first: bool = False) -> tuple[str, Contents]:
+async def survey_of_stopped(
+    config: NodeConfig, began_at: Instant, *, checks_access: bool = True
+) -> tuple[str, Contents]:
     """Return the activity and the contents of the volume. Use it within `volume_failures`."""
     from mys3d.importer.takeover import grants
     from mys3d.importer.takeover.survey import Survey
@@ -142,9 +160,12 @@ async def survey_of_stopped(config: NodeConfig, began_at: Instant, *, is_first: 
 
     path, clock = config.named_data.parent, MachineClock()
     volume = Volume(clock, await trio.to_thread.run_sync(recognise, path), config.minio_kms_secret)
-    if is_first and (refusals := await grants.refusals(config, volume)):
+    if checks_access and (refusals := await grants.refusals(config, volume)):
         listed = "\n".join(escape(f"  {each}") for each in refusals)
-        raise Failure(f"a takeover of {path} would allow what MinIO denied. {_BACK}", "", Exit.REFUSED, listed)
+        record = records.load(config.named_data)
+        has_served = record is not None and record.stage is not Stage.IMPORTING
+        hint = f"to serve all the same: mys3d takeover update --ignore {data_words(path)}" * has_served
+        raise Failure(f"a takeover of {path} would allow what MinIO denied. {_BACK}", hint, Exit.REFUSED, listed)
     survey = Survey(volume, path, began_at)
 
     async def report() -> None:

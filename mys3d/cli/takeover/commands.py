@@ -14,11 +14,13 @@ import click
 import trio
 from msgspec.structs import asdict, replace
 
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.cli.calling import confirm, data_option, plan_options
 from mys3d.cli.client import call
 from mys3d.cli.configuration import admin_access, config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.following import Job, Running, follow
 from mys3d.cli.imports.commands import findings_of
 from mys3d.cli.imports.lines import result_lines, takeover_line
 from mys3d.cli.nodes import other_node
@@ -26,6 +28,8 @@ from mys3d.cli.output import echo, echo_result, json_of, json_option
 from mys3d.cli.run.takeover import change_lines, survey_of_stopped, volume_failures
 from mys3d.cli.suggestions import with_data
 from mys3d.config import NodeConfig
+from mys3d.config.sources import EMPTIED_NAME
+from mys3d.filesystem.durable import sync_folder
 from mys3d.importer.takeover import record as records
 from mys3d.importer.takeover.deletion import Counts, Deleter
 from mys3d.importer.takeover.record import Deletion, Record, Stage
@@ -34,10 +38,14 @@ from mys3d.importer.volume.drive import recognise
 from mys3d.importer.volume.reader import Volume
 from mys3d.messages.units import counted, size
 from mys3d.model.imports import Phase, TakeoverState
+from mys3d.model.problems import Kind, Severity
+from mys3d.model.scrub import ScrubAction, ScrubState
 from mys3d.node.ownership.resident import held_place
 from mys3d.node.world import MachineClock
 
 _NONE: Final = "this node has not taken over the volume of a MinIO"
+# A full disk endangers no copy, and is the usual reason for this deletion.
+_OF_SPACE: Final = (Kind.DISK_FULL, Kind.NO_WRITE_QUORUM)
 
 
 @click.group()
@@ -89,24 +97,25 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     if record.stage is Stage.IMPORTING:
         raise Failure("the takeover is not complete, and follows MinIO by itself", "start the node", Exit.REFUSED)
     with volume_failures():
-        activity, contents = trio.run(survey_of_stopped, config, record.began_at)
+        activity, contents = trio.run(partial(survey_of_stopped, config, record.began_at, checks_access=not ignore))
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
-    if not found and record.stage is Stage.COMPLETE:
+    if not found and record.stage is Stage.COMPLETE and not ignore:
         echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
         return
-    lines = ["changed in MinIO:", *change_lines(found)] if found else ["an earlier update has not ended"]
+    lines = ["changed in MinIO:", *change_lines(found)] if found else ["MinIO has no further changes"]
     lines += _effects(contents.totals.left_out_keys, ignore=ignore, keeps_deleted=keeps_deleted)
     echo_result({"changes": list(map(str, found))}, as_json, *lines)
     if dry_run:
         return
     confirm("Leave these changes out?" if ignore else "Import these changes?", yes)
     _refuse_running(config)
+    record = record if ignore and record.stage is Stage.COMPLETE else record.superseded()
     record = replace(record, activity=activity, contents=contents, stage=Stage.COMPLETE, keeps_deleted=keeps_deleted)
     if not ignore:
         deletion = Deletion.BEGUN if record.deletion is Deletion.ENDED else record.deletion  # there are new files
-        record = replace(record, stage=Stage.UPDATING, job=0, deletion=deletion)
+        record = replace(record, stage=Stage.UPDATING, deletion=deletion)
     with volume_failures():
         records.save(config.named_data, record)
     echo("now start the node" + ("" if ignore else ": it imports the changes, and then serves"), err=as_json)
@@ -114,7 +123,7 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
 
 def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Iterator[str]:
     if ignore:
-        yield "none of this is imported, so users and buckets keep the access that they have here"
+        yield "nothing more is imported, so users and buckets keep the access that they have here"
         return
     yield "all objects, settings and users that differ are copied from MinIO, unless they were changed here"
     if keeps_deleted:
@@ -122,19 +131,24 @@ def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Ite
     else:
         yield "objects that MinIO no longer has ARE DELETED HERE, unless they were changed here (see --keep-deleted)"
     if unreadable_count:
-        yield f"{counted(unreadable_count, 'object')} cannot be read, and will be missing"
+        yield f"{counted(unreadable_count, 'object')} cannot be read there"
+    yield "the node serves only after you have accepted what else differs, such as a deleted bucket, which stays here"
 
 
 @takeover.command("delete-files")
+@click.option("--also-deleted", is_flag=True, help="Also those of objects that were deleted, replaced or lost here.")
 @plan_options
-def delete_files(data: str | None, yes: bool, dry_run: bool, as_json: bool) -> None:
-    """Delete MinIO's files of the objects that were copied and compared. Afterwards there is no way back to MinIO."""
+def delete_files(data: str | None, yes: bool, dry_run: bool, as_json: bool, also_deleted: bool) -> None:
+    """Delete MinIO's files of the objects that were copied and compared. Afterwards there is no way back to MinIO.
+
+    A scrub reads all copies again first.
+    """
     config, record = _stored(data)
     folder, path, clock = config.named_data, config.named_data.parent, MachineClock()
     _refuse_unsafe(config)
 
     def list_records(bucket: str, after: str) -> calls.ImportRecords:
-        return call(config.data, calls.ListImportRecords(bucket, after))
+        return call(config.data, calls.ListImportRecords(bucket, after, also_deleted))
 
     with volume_failures():
         volume = Volume(clock, recognise(path), config.minio_kms_secret)
@@ -147,19 +161,24 @@ def delete_files(data: str | None, yes: bool, dry_run: bool, as_json: bool) -> N
     if dry_run:
         return
     if any(each.deleted_count for each in plan):
-        _refuse_closed([path / each.bucket for each in plan if each.deleted_count])
+        _refuse_closed([path, *(path / each.bucket for each in plan if each.deleted_count)])
         confirm("Delete these files? MinIO cannot serve their objects afterwards.", yes)
+        _scrub(config)
     elif record.deletion is Deletion.NONE and any(each.kept_count for each in plan):
         return
     _refuse_unsafe(config)
     with volume_failures():
+        if any(each.deleted_count for each in plan):
+            (path / EMPTIED_NAME).touch()
+            sync_folder(path)
         records.save(folder, replace(_stored(data)[1], deletion=Deletion.BEGUN))
         done = trio.run(partial(deleter.run, is_plan=False))
         contents = trio.run(Survey(volume, path, record.began_at).run)
         records.save(folder, replace(_stored(data)[1], deletion=Deletion.ENDED, contents=contents))
     call(config.data, calls.ShowTakeover())  # so that the status knows it at once
     echo(f"deleted the files of {counted(sum(each.deleted_count for each in done), 'object')}", err=as_json)
-    echo(with_data("`mys3d import finish` frees the records of the import"), err=as_json)
+    if not any(each.kept_count for each in done):
+        echo(with_data("`mys3d import finish` frees the records of the import"), err=as_json)
 
 
 def _deletion_lines(plan: Sequence[Counts], path: Path) -> Iterator[str]:
@@ -168,7 +187,7 @@ def _deletion_lines(plan: Sequence[Counts], path: Path) -> Iterator[str]:
         deleted = f"{counted(each.deleted_count, 'object')} to delete, about {size(each.deleted_bytes)}"
         yield f"{each.bucket}: {deleted}{kept}"
     if any(each.kept_count for each in plan):
-        yield "an object stays unless the import has a record of its copy, in a bucket that still exists here"
+        yield "an object stays unless this cluster has its copy; see --also-deleted for those that it no longer has"
     yield f"{path / '.minio.sys'} stays, with MinIO's users, settings and unfinished uploads"
 
 
@@ -181,9 +200,35 @@ def _refuse_unsafe(config: NodeConfig) -> None:
         hint = "stop MinIO and restart this node, which then looks for changes"
         raise Failure(f"MinIO has run on {state.path} since this node started", hint, Exit.REFUSED)
     cluster = call(config.data, calls.Status())
-    if cluster.health != "healthy" or cluster.running_import is not None:
-        why = "an import is running" if cluster.health == "healthy" else f"the cluster is {cluster.health}"
+    is_unsafe = any(each.severity is not Severity.WARNING and each.kind not in _OF_SPACE for each in cluster.problems)
+    if is_unsafe or cluster.running_import is not None:
+        why = f"the cluster is {cluster.health}" if is_unsafe else "an import is running"
         raise Failure(f"MinIO's files are kept while {why}", with_data("mys3d status"), Exit.REFUSED)
+
+
+def _scrub(config: NodeConfig) -> None:
+    """End the command unless every node has read its copies again, and all are good."""
+    before = {each.name: each.report for each in call(config.data, calls.Scrub(ScrubAction.STATUS))}
+
+    def progress_of(answers: Sequence[calls.ScrubAnswer]) -> Running | None:
+        shares = []
+        for each in answers:
+            report, former = each.report, before.get(each.name)
+            if report is None or former is None or report.open_count or report.state is ScrubState.PAUSED:
+                message = f"MinIO's files are kept: the scrub of {each.name} did not end without damage"
+                raise Failure(message, with_data("mys3d scrub status"), Exit.REFUSED)
+            shares += [report.progress] if report.finished_at == former.finished_at else []
+        return Running(f"reading the copies again: {min(shares):.0%}", min(shares)) if shares else None
+
+    job = Job(
+        name="the scrub",
+        hint="nothing was deleted: repeat this command",
+        poll_seconds=limits.import_poll_seconds,
+        shown_seconds=limits.import_shown_seconds,
+        silence_seconds=limits.import_silence_seconds,
+    )
+    first = call(config.data, calls.Scrub(ScrubAction.START))
+    follow(job, partial(call, config.data, calls.Scrub(ScrubAction.STATUS)), progress_of, first)
 
 
 def _refuse_closed(folders: Sequence[Path]) -> None:

@@ -70,6 +70,11 @@ class Record(msgspec.Struct, frozen=True):
     accepted_job: int = 0  # the import whose differences an operator has accepted
     keeps_deleted: bool = False  # as in `Options`
     deletion: Deletion = Deletion.NONE
+    former_job: int = 0  # an import that a later decision has replaced, so it must not go on
+
+    def superseded(self) -> "Record":
+        """Return this record without its import."""
+        return msgspec.structs.replace(self, job=0, former_job=self.job or self.former_job)
 
 
 def load(folder: Path) -> Record | None:

@@ -8,6 +8,7 @@ Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
 
 import os
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn
 
@@ -34,9 +35,14 @@ from mys3d.messages.adapter import recognize
 from mys3d.model.imports import Import, Options, Phase, TakeoverState, Verdict
 from mys3d.ports import Ports
 from mys3d.registry import imports
+from mys3d.registry.transaction import Reader
 
 log = structlog.get_logger("mys3d.takeover")
 
+_OWN_CHANGES: Final = (
+    "imports.only-here", "imports.written-here", "imports.deleted-here", "imports.replaced-changed",
+    "imports.differs-and-stays", "imports.gone-but-changed",
+)  # fmt: skip
 _ENDS_NODE: Final = ("takeover.minio-runs", "takeover.failed", "takeover.does-not-fit", "takeover.record-damaged")
 
 
@@ -47,11 +53,12 @@ class Takeover:
         """`folder`: the node's directory, if that has a record."""
         self._ports, self._importing, self._folder = ports, importing, folder
         self._record: Record | None = None
+        self._unaccepted_job = 0  # it is known to have differences that an operator has to accept
         self._writing: Final = trio.Lock()
         self.state: TakeoverState | None = None  # None: this node has not taken over a volume
         self.is_pending = False  # this run of the node must not serve
         self.duties: Final = (
-            [] if folder is None else [Duty(ports, "takeover", self.refresh, limits.takeover_look_seconds)]
+            [] if folder is None else [Duty(ports, "takeover", self._look, limits.takeover_look_seconds)]
         )
 
     async def restore(self) -> None:
@@ -59,8 +66,24 @@ class Takeover:
         if self._folder is not None:
             self._record = await trio.to_thread.run_sync(records.load, self._folder)
             self.is_pending = self._record is not None and self._record.stage is not Stage.COMPLETE
+            self._importing.withheld_job = 0 if self._record is None else self._record.former_job
             with suppress(Unavailable):  # the duty tries again, and reports it
                 await self.refresh()
+            self.duties[0].wake()
+
+    async def _look(self) -> None:
+        """End the import of an update that an operator has taken back."""
+        job = imports.current(self._ports.registry.view())
+        if job is not None and job.id == self._importing.withheld_job and not self.is_pending:
+            await self._resume_lifecycle()
+            if not job.phase.has_ended:
+                await import_control.cancel(self._ports, job.id)
+            await self._save(job=job.id, accepted_job=job.id, former_job=0)
+            self._importing.withheld_job = 0
+        await self.refresh()
+
+    async def _resume_lifecycle(self) -> None:
+        await import_control.resume_lifecycle(self._ports, await self._ports.registry.scan(imports.paused_ids))
 
     async def refresh(self) -> None:
         """Read the record again, which commands change too, and look at the volume. Raises Rejected, Unavailable."""
@@ -113,16 +136,30 @@ class Takeover:
             await self._confirm(services, job)
         elif job.phase.is_running:
             reporter.note_progress(job)
-        elif not job.differences_count or record.accepted_job == job.id or record.stage is Stage.UPDATING:
-            await import_control.resume_lifecycle(self._ports, await self._ports.registry.scan(imports.paused_ids))
+        elif not job.differences_count or record.accepted_job == job.id or await self._has_only_own_changes(job):
+            await self._resume_lifecycle()
             await self._save(stage=Stage.COMPLETE)
-            log.warning(str(Message("takeover.complete", path=volume, count=job.walk.versions)))
+            is_first = record.stage is Stage.IMPORTING and record.deletion is Deletion.NONE
+            ending = "takeover.complete" if is_first else "takeover.updated"
+            log.warning(str(Message(ending, path=volume, count=job.walk.versions)))
             return True
         elif may_reuse:
             reporter.note_differences(job, self._folder.parent)
         else:
             await self._begin(services, job)
         return False
+
+    async def _has_only_own_changes(self, job: Import) -> bool:
+        """True if an update differs from MinIO only where clients have changed objects here, as its plan has said."""
+        assert self._record is not None
+        if self._record.stage is not Stage.UPDATING or job.id == self._unaccepted_job:
+            return False
+        step = limits.import_findings_page_max
+        for start in range(0, job.findings_count, step):
+            if not await self._ports.registry.scan(partial(_are_own_changes, start=start, count=step)):
+                self._unaccepted_job = job.id
+                return False
+        return True
 
     async def _begin(self, services: Services, former: Import | None) -> None:
         """The first import takes the survey for its plan, because an empty cluster has nothing to lose or to skip."""
@@ -169,6 +206,12 @@ class Takeover:
                 raise Unavailable(Message("metadata_disks.file-unwritable", name=folder, error=str(error))) from error
             self._record = record
         await self.refresh()
+
+
+def _are_own_changes(reader: Reader, start: int, count: int) -> bool:
+    """A sentence that is not recognised counts as another kind of difference."""
+    different = (each for each in imports.findings(reader, start, count) if each.verdict is Verdict.DIFFERENT)
+    return all(recognize(text).is_a(*_OWN_CHANGES) for text in {each.text for each in different})
 
 
 def _state_of(folder: Path) -> TakeoverState | None:

@@ -18,7 +18,8 @@ async def test_a_record_outlives_its_version_and_an_object_of_a_client_has_none(
     await move.run()
     await move.s3("PUT", "/own", b"data")
     await move.s3("DELETE", "/imported")
-    page = await list_records(move.ports, calls.ListImportRecords(move.bucket.name))
+    assert (await list_records(move.ports, calls.ListImportRecords(move.bucket.name))).versions == {}
+    page = await list_records(move.ports, calls.ListImportRecords(move.bucket.name, deleted=True))
     version = replace(stored.version, details=stored.details)
     assert page.versions == {"imported": [(digest(move.old.identity) + fingerprint_of(version)).hex()]}
     assert await list_records(move.ports, calls.ListImportRecords("other")) == calls.ImportRecords({}, "")

@@ -80,6 +80,10 @@ def test_a_node_that_has_vanished_is_not_replaced_by_minios_old_state_unasked(tm
     with server.serving():
         pass
     shutil.rmtree(server.volume / ".mys3d")
-    assert "to take the volume over again, add --new-cluster" in server.refusal()
-    with server.serving("--new-cluster") as s3:
+    assert "to take the volume over again, add --take-over-again" in server.refusal()
+    with server.serving("--take-over-again") as s3:
         assert bodies_in(s3, "locked") == {"held": b"held"}
+    for folder in (server.volume / ".mys3d", tmp_path / "state"):  # a new container has no notes
+        shutil.rmtree(folder)
+    (server.volume / ".mys3d-deleted-files").touch()
+    assert "were deleted after a takeover" in server.refusal()

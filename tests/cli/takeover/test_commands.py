@@ -2,13 +2,15 @@
 
 import json
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
 
-from tests.importer.volume.sample import unpack_sample
-from tests.takeovers import Server, bodies_in, files_of_minio
+from tests.harness.disks import LoopDisk, NotHere
+from tests.importer.volume.sample import flip, unpack_sample
+from tests.takeovers import Server, backdate, bodies_in, files_of_minio
 
 pytestmark = pytest.mark.slow
 
@@ -62,10 +64,10 @@ def test_deleting_minios_files_leaves_their_copies_whatever_comes_next(tmp_path:
         bodies, before = bodies_in(s3, "plain"), files_of_minio(server.volume)
         s3.delete_object(Bucket="plain", Key="a-b")
         del bodies["a-b"]
-        assert "plain: 5 objects to delete" in server.say("takeover", "delete-files", "--dry-run")
+        assert "plain: 4 objects to delete" in server.say("takeover", "delete-files", "--dry-run")
         assert server.run("takeover", "delete-files").returncode == 7
         assert files_of_minio(server.volume) == before
-        assert "deleted the files of 7 objects" in server.say("takeover", "delete-files", "--yes")
+        assert "deleted the files of 7 objects" in server.say("takeover", "delete-files", "--also-deleted", "--yes")
         assert [each for each in server.volume.glob("*/*") if not each.parent.name.startswith(".")] == []
         assert "takeover" not in server.say("status")
         assert "would delete their copies too" in server.run("import", server.volume, "--yes").stderr
@@ -84,3 +86,52 @@ def test_no_file_is_deleted_after_minio_has_run_beside_the_node(tmp_path: Path) 
         before, refused = files_of_minio(server.volume), server.run("takeover", "delete-files", "--yes")
         assert (refused.returncode, files_of_minio(server.volume)) == (7, before)
         assert "minio-ran" in server.say("status", "--json")
+
+
+def test_the_original_of_a_copy_that_is_damaged_or_was_given_up_stays(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving():
+        pass
+    volume = max(server.volume.glob(".mys3d/blobs/*.volume"), key=lambda each: each.stat().st_size)
+    flip(volume, volume.read_bytes().index(bytes(range(256)) * 2))  # in a version of versioned/key
+    with server.serving():
+        before, refused = files_of_minio(server.volume), server.run("takeover", "delete-files", "--yes")
+        assert (refused.returncode, files_of_minio(server.volume)) == (7, before), refused.stderr
+        server.wait_for(lambda: server.run("lost", "--give-up", "--yes").stdout.count("key"), "it is given up")
+        server.wait_for(lambda: server.run("takeover", "delete-files", "--yes").returncode == 0, "the rest is deleted")
+    assert [each.name for each in server.volume.glob("[a-z]*/*")] == ["key"]
+
+
+def test_the_files_can_be_deleted_from_a_full_disk(tmp_path: Path) -> None:
+    try:
+        disk = LoopDisk(tmp_path / "image", tmp_path / "disk", 300 << 20)
+    except NotHere as reason:
+        pytest.skip(str(reason))
+    try:
+        shutil.copytree(unpack_sample(tmp_path), disk.folder, dirs_exist_ok=True)
+        server = Server(disk.folder)
+        with server.serving():
+            room_bytes = shutil.disk_usage(disk.folder).free - (40 << 20)
+            subprocess.run(["fallocate", "-l", str(room_bytes), disk.folder / ".filler"], check=True)
+            server.wait_for(lambda: server.run("status").returncode == 8, "the disk is full")
+            assert "deleted the files of 7 objects" in server.say("takeover", "delete-files", "--yes")
+    finally:
+        disk.unmount()
+
+
+def test_an_update_waits_for_other_differences_than_own_changes_and_can_be_taken_back(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving():
+        pass
+    shutil.rmtree(server.volume / "locked")
+    (server.volume / ".minio.sys/tmp").mkdir()
+    backdate(server.volume)
+    server.say("takeover", "update", "--yes")
+    with server.started():
+        server.wait_for(
+            lambda: "mys3d takeover accept" in server.log.read_text(), "the deleted bucket keeps it waiting"
+        )
+    server.say("takeover", "update", "--ignore", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "locked") == {"held": b"held"}
+        assert json.loads(server.say("import", "status", "--json"))["paused_buckets"] == []

@@ -20,7 +20,12 @@ def test_unreadable_objects_keep_the_node_unready_until_their_list_is_accepted(t
         probes = ("/minio/health/live", "/minio/health/ready", "/minio/health/cluster", "/plain/a-b", "/")
         assert list(map(server.status_of, probes)) == [200, 503, 503, 503, 503]
         assert "takeover-unready" in server.say("status", "--json")
-        for words in (("takeover", "accept"), ("import", "finish", "--yes"), ("takeover", "delete-files", "--yes")):
+        for words in (
+            ("token",),
+            ("takeover", "accept"),
+            ("import", "finish", "--yes"),
+            ("takeover", "delete-files", "--yes"),
+        ):
             assert server.run(*words).returncode == 7
         assert "differs: object plain/a:" in server.say("takeover", "accept", "--yes")
         server.wait_until_ready()
