@@ -186,9 +186,11 @@ async def _step(batch: Batch, to: Destination) -> Response:
     keys = {row.key for row in selection.rows}
 
     async def transfer(row: Row) -> None:
-        new = as_stored(visit, to.of(selection, row.key))
+        new = to.of(selection, row.key)
         if not new.key:  # it has the name of the open folder
             return batch.fail(row.key, visit.t("It needs a destination folder."))
+        if as_stored(visit, new) != new:  # it could replace another selected object, or become public unannounced
+            return batch.fail(row.key, visit.t("Its new name begins with a slash, which the destination bucket drops."))
         if is_within and (new.key in keys or new.key.startswith(selection.folders)):  # it would be taken a second time
             return batch.fail(row.key, visit.t("Its new name is part of the selection."))
         try:

@@ -6,7 +6,7 @@ from urllib.parse import quote
 import pytest
 
 from mys3d import limits
-from mys3d.admin.calls import CreateSnapshot
+from mys3d.admin.calls import CreateSnapshot, SetLeadingSlash
 from mys3d.console.frame.visitor import Visitor
 from mys3d.console.objects.described import describe
 from mys3d.console.objects.named import Named
@@ -156,3 +156,13 @@ async def test_a_rename_says_what_becomes_public_and_what_stays_so(root: Any, vi
     assert "stays with" not in (await root.post("copy-form", bucket="pictures", folder="site/")).text
     done = await finish(root, await root.post("rename-selected", bucket="pictures", folder="site/", name="web"))
     assert "Renamed to web." in done.text
+
+
+async def test_a_bucket_that_drops_slashes_does_not_merge_two_objects(root: Any, visitor: Visitor) -> None:
+    await visitor.s3("PUT", "letters")
+    await visitor.ask(SetLeadingSlash("letters", drop=True))
+    await put(visitor, "in//a", "in/a")
+    form = MOVE | {"to_bucket": "letters", "to": "", "replaces": "on", "confirmed": "yes"}
+    done = await finish(root, await root.post("copy-selected", prefix="in/", folder="in//", row="/4/in/a", **form))
+    assert (await contents(visitor), await contents(visitor, "letters")) == ({"in//a": "in//a"}, {"a": "in/a"})
+    assert "Its new name begins with a slash, which the destination bucket drops." in done.text
