@@ -117,7 +117,7 @@ async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | 
         return found, undo_of(reader, found.item)
 
     await ports.registry.barrier()
-    bucket = await _check_listing(ports, caller, request.bucket, request.key)
+    bucket = await _check_listing(ports, caller, request.bucket, request.key, is_key=True)
     found, command = await ports.registry.scan(read)
     await _check_undo(ports, caller, bucket, found)
     if not request.only_list:
@@ -139,7 +139,7 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
         return [(each, undo_of(reader, each.item)) for each in chosen], start
 
     await ports.registry.barrier()
-    bucket = await _check_listing(ports, caller, request.bucket, request.prefix)
+    bucket = await _check_listing(ports, caller, request.bucket, request.prefix, is_key=request.is_key)
     found, start = await ports.registry.scan(read)
     refused: dict[Item, Message] = {}
     for entry, _ in found:
@@ -152,10 +152,12 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
     return Undone([_info(each) for each, _ in found if each.item not in refused], list(refused.values()), start.hex())
 
 
-async def _check_listing(ports: Ports, caller: Author | None, name: str, prefix: str) -> Bucket:
+async def _check_listing(
+    ports: Ports, caller: Author | None, name: str, prefix: str, *, is_key: bool = False
+) -> Bucket:
     """Return a bucket whose names below `prefix` the caller may learn. Raises Rejected NO_SUCH_BUCKET, S3Error."""
     bucket = await ports.registry.scan(partial(_find_bucket, name=name))
-    await authors.check(ports, caller, [needs.to_list(bucket, prefix)])
+    await authors.check(ports, caller, [needs.to_list(bucket, bucket.stored_key(prefix) if is_key else prefix)])
     return bucket
 
 

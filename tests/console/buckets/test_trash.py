@@ -160,11 +160,22 @@ async def test_a_visitor_restores_and_empties_only_what_it_may(visitor: Any) -> 
         await denied(visitor, "s3:DeleteObject").ask(calls.EmptyBucket("pictures", confirm=counted.confirm))
 
 
-def denied(visitor: Any, action: str, resource: str = "*") -> Any:
+async def test_a_dropped_slash_does_not_reveal_a_key_that_the_visitor_may_not_list(visitor: Any) -> None:
+    await visitor.ask(calls.SetLeadingSlash("pictures", drop=True))
+    await fill_trash(visitor, "secret/a")
+    limited = denied(visitor, "s3:ListBucket", Condition={"StringLike": {"s3:prefix": "secret/*"}})
+    for record in (calls.UndoObject("pictures", "/secret/a"), calls.UndoObjects("pictures", "/secret/a", is_key=True)):
+        with pytest.raises(S3Error, match="lacks the permission s3:ListBucket"):
+            await limited.ask(record)
+    assert not (await limited.ask(calls.UndoObjects("pictures", "/secret/"))).objects
+    assert await trashed(visitor) == ["secret/a"]
+
+
+def denied(visitor: Any, action: str, resource: str = "*", **more: Any) -> Any:
     """The same visitor with a session that may do everything else."""
     statements = [
         {"Effect": "Allow", "Action": "*", "Resource": "*"},
-        {"Effect": "Deny", "Action": action, "Resource": resource},
+        {"Effect": "Deny", "Action": action, "Resource": resource, **more},
     ]
     session = msgspec.structs.replace(visitor.session, texts=(json.dumps({"Statement": statements}),))
     return replace(visitor, session=session, principal=principal_of(visitor.access_key, session))
