@@ -26,6 +26,7 @@ from mys3d.registry.transaction import Attempt, Reader, Transaction
 
 _OF_OBJECTS: Final = frozenset((keys.LIVE, keys.VERSIONS, keys.UPLOADS))
 _FIRST_OF_KEY: Final = slice(9, 10)  # in the key of such a row, after its table and its bucket
+_LEADING_SLASH: Final = re.compile(r'//|"/[^"]|\\')  # a policy without a match is not parsed: many have the value "/"
 _WILDCARD: Final = re.compile(r"[*?]|\$\{")
 
 
@@ -125,7 +126,7 @@ def _named_in(policy: str, bucket: str) -> str:
 
     The prefix "/" alone does not count, since policies often list it beside "" for the top of a bucket.
     """
-    if "//" not in policy and '"/' not in policy and "\\" not in policy:
+    if _LEADING_SLASH.search(policy) is None:
         return ""
     texts = list(_texts(policy))
     resources = [text for field, text in texts if field in ("resource", "notresource") and _may_name(text, bucket)]

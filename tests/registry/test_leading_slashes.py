@@ -116,6 +116,14 @@ def test_only_a_policy_that_may_name_such_keys_of_this_bucket_is_in_the_way(mach
     assert bool(make.reason(machine.do(SetLeadingSlash(bucket, True)))) is is_in_the_way
 
 
+def test_a_policy_with_the_usual_delimiter_is_not_parsed_while_the_switch_is_applied(machine, monkeypatch):
+    bucket = machine.upgraded().bucket()
+    machine.done(PutPolicy("p", policy("arn:aws:s3:::photos", Condition={"StringEquals": {"s3:delimiter": "/"}})))
+    monkeypatch.setattr(leading_slashes, "_texts", lambda text: pytest.fail(f"parsed {text}"))
+    machine.done(SetLeadingSlash(bucket, True))
+    assert drops(machine)
+
+
 def test_a_write_that_began_before_the_switch_leaves_nothing(machine):
     bucket = machine.upgraded().bucket()
     machine.done(SetVersioning(bucket, Versioning.ENABLED))
