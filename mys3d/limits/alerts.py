@@ -8,6 +8,7 @@ watched_of_kind_max: Final = 100  # Access keys or buckets whose rows each statu
 # The interval between scans for such access keys and buckets. Changes are seen at once.
 watch_scan_seconds: Final = 3600.0
 watch_page_rows: Final = 1_000  # Rows that such a scan reads at once.
+watch_page_holders: Final = 200  # Buckets, users or access keys whose policies such a scan parses at once.
 key_in_use_days: Final = 35  # An access key is in use for this long after a request: monthly jobs count.
 key_expired_days: Final = 3  # How long an access key is reported after it has expired.
 key_server_probe_seconds: Final = 60.0  # The interval between probes of the key server.

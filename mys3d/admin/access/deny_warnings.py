@@ -10,7 +10,7 @@ from itertools import islice
 
 from mys3d import limits
 from mys3d.admin.access.tag_warnings import all_policies
-from mys3d.duties.monitoring.deny_warnings import deny_problems, holders_with_warnings
+from mys3d.duties.monitoring.deny_warnings import all_holders, deny_problems
 from mys3d.messages import Message
 from mys3d.model.access import is_minio_policy, is_scoped
 from mys3d.policy.stored import Kind, StoredPolicy, stored
@@ -35,7 +35,7 @@ def deny_warnings(reader: Reader) -> list[Message]:
 
 def ineffective_deny_warnings(reader: Reader) -> list[Message]:
     """What a status says of such policies, for more of them and from the present rows. Reads all policies."""
-    problems = (problem for holder in holders_with_warnings(reader) for problem in deny_problems(reader, holder))
+    problems = (problem for holder in all_holders(reader) for problem in deny_problems(reader, holder))
     return [problem.explanation.text for problem in islice(problems, limits.weak_denies_max)]
 
 

@@ -4,12 +4,13 @@ A *holder* names where policies are stored: a letter, and then a bucket id, the 
 or an access key. The watchlist keeps the holders that have a warning, so that a status reads only those.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import Final
 
 from mys3d import limits
 from mys3d.auth.decisions import policy_of
+from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, BucketId, BucketName, UserId
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.policy.ineffective_denies import ineffective_deny
@@ -61,9 +62,25 @@ def holders_changed_by(command: object) -> list[str]:
     return []
 
 
-def holders_with_warnings(reader: Reader) -> list[str]:
-    """Read all policies, for the watchlist and for `mys3d doctor`."""
-    return [holder for holder in _holders(reader) if any(deny_problems(reader, holder))]
+def holders_except_keys(reader: Reader) -> list[str]:
+    """Return the buckets, named policies, and users, groups and roles with inline policies. Parses no policy."""
+    return [
+        *(f"{_BUCKET}{bucket}" for bucket, _ in buckets.names(reader)),
+        *(_NAMED + policy.name for policy in rights.named_policies(reader)),
+        *(_RIGHTS + holder for holder, held in rights.all_rights(reader) if held.inline),
+    ]
+
+
+def holders_among(page: Iterable[Credential]) -> list[str]:
+    return [_KEY + key.access_key for key in page if key.policy]
+
+
+def all_holders(reader: Reader) -> Iterator[str]:
+    yield from holders_except_keys(reader)
+    after = ""
+    while page := queries.credentials(reader, after, limits.watch_page_rows):
+        yield from holders_among(page)
+        after = page[-1].access_key
 
 
 def deny_problems(reader: Reader, holder: str) -> Iterator[Problem]:
@@ -72,16 +89,6 @@ def deny_problems(reader: Reader, holder: str) -> Iterator[Problem]:
         may_deny = "deny" in policy.text.lower() or "\\" in policy.text  # most policies need no parsing
         if may_deny and (fault := ineffective_deny(policy, partial(_drops, reader))) is not None:
             yield template.problem(subject, 0, reason=fault, **values)
-
-
-def _holders(reader: Reader) -> Iterator[str]:
-    yield from (f"{_BUCKET}{bucket}" for bucket, _ in buckets.names(reader))
-    yield from (_NAMED + policy.name for policy in rights.named_policies(reader))
-    yield from (_RIGHTS + holder for holder, held in rights.all_rights(reader) if held.inline)
-    after = ""
-    while page := queries.credentials(reader, after, limits.watch_page_rows):
-        yield from (_KEY + key.access_key for key in page if key.policy)
-        after = page[-1].access_key
 
 
 def _policies(reader: Reader, letter: str, name: str) -> Iterator[tuple[Template, str, dict[str, str], Policy]]:

@@ -338,7 +338,7 @@ class Watchlist:
     async def _scan(self) -> None:
         scan, count = self._ports.registry.scan, limits.watch_page_rows
         await self._judge(await scan(_replicated))
-        await self._judge([(Kind.DENY_INEFFECTIVE, each) for each in await scan(deny_warnings.holders_with_warnings)])
+        await self._judge_policies(await scan(deny_warnings.holders_except_keys))
         bucket: BucketId | None = BucketId(0)
         while bucket is not None:
             found, bucket = await scan(partial(RUNS.buckets, after=bucket, limit=count))
@@ -347,6 +347,13 @@ class Watchlist:
         while page := await scan(partial(queries.credentials, after=after, limit=count)):
             now, after = self._ports.clock.now(), page[-1].access_key
             await self._judge([(Kind.ACCESS_KEY_EXPIRES, key.access_key) for key in page if _is_due(key, now)])
+            await self._judge_policies(deny_warnings.holders_among(page))
+
+    async def _judge_policies(self, holders: list[str]) -> None:
+        """Parse the policies in steps, because a scan occupies a thread of the listings and cannot be cancelled."""
+        count = limits.watch_page_holders
+        for start in range(0, len(holders), count):
+            await self._judge([(Kind.DENY_INEFFECTIVE, each) for each in holders[start : start + count]])
 
     async def _judge(self, candidates: list[tuple[Kind, int | str]]) -> None:
         """List those of the candidates, and of the listed ones, that have a warning now."""

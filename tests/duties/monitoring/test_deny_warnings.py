@@ -6,9 +6,12 @@ from typing import Any
 import pytest
 import trio
 
+from mys3d import limits
 from mys3d.admin.access.deny_warnings import ineffective_deny_warnings
 from mys3d.admin.monitoring.warnings import cluster_warnings
 from mys3d.console.frame.drawing import say
+from mys3d.duties.monitoring import deny_warnings
+from mys3d.duties.monitoring.registry_warnings import Watchlist
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.registry import rights
 from mys3d.registry.commands import ChangeKey, CreateBucket, CreateKey, PutPolicy, SetRights
@@ -55,3 +58,26 @@ async def test_each_kind_of_policy_is_named_until_it_is_corrected(
     assert sorted(map(str, ineffective_deny_warnings(ports.registry.view()))) == sorted(e.text for e in found.values())
     await store("s3:Delete*")
     assert (cluster_warnings(ports), ineffective_deny_warnings(ports.registry.view())) == ([], [])
+
+
+async def test_a_scan_parses_only_a_few_policies_in_one_step(ports: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "watch_page_holders", 2)
+    for number in range(5):
+        await ports.registry.propose(PutPolicy(f"p{number}", denying("s3:Delete*")))
+        await ports.registry.propose(CreateKey(f"K{number}", bytes(40), ANN, policy=denying("s3:Delete*")))
+    await ports.registry.propose(ChangeKey("K4", policy=denying("s3:Delte*")))
+    counts, scan, judge = [], ports.registry.scan, deny_warnings.ineffective_deny
+
+    async def counted_scan(query: Any) -> Any:
+        counts.append(0)
+        return await scan(query)
+
+    def counted_judge(*arguments: Any) -> Any:
+        counts[-1] += 1
+        return judge(*arguments)
+
+    monkeypatch.setattr(ports.registry, "scan", counted_scan)
+    monkeypatch.setattr(deny_warnings, "ineffective_deny", counted_judge)
+    await Watchlist(ports).look()
+    assert (sum(counts), max(counts)) == (10, 2)
+    assert [each.subject for each in cluster_warnings(ports)] == ["key:K4"]
