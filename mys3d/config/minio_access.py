@@ -36,7 +36,7 @@ ACCESS_VARIABLES: Final = (ROOT_ACCESS, CORS_ORIGINS, _BROWSER, LDAP_ENABLE, *SE
 _DURATION: Final = re.compile(r"(?:([0-9]{1,9})h)?(?:([0-9]{1,9})m)?(?:([0-9]{1,9})s)?")
 
 
-def is_off(text: str) -> bool:
+def _is_off(text: str) -> bool:
     """True for a switch that is set to anything but one of MinIO's words for on."""
     try:
         return bool(text) and not is_on(text)
@@ -45,12 +45,17 @@ def is_off(text: str) -> bool:
 
 
 def is_browser_off(variables: Mapping[str, str]) -> bool:
-    return is_off(variables.get(_BROWSER, ""))
+    return _is_off(variables.get(_BROWSER, ""))
+
+
+def refuses_root(text: str) -> bool:
+    """True for a value of ROOT_ACCESS with which MinIO refuses root: any but `on`, even `true` and `ON`."""
+    return text not in ("", "on")
 
 
 def servers_in_use(variables: Mapping[str, str]) -> list[str]:
     """The names in SERVERS that MinIO would follow."""
-    is_ldap_off = is_off(variables.get(LDAP_ENABLE, ""))
+    is_ldap_off = _is_off(variables.get(LDAP_ENABLE, ""))
     return [name for name in SERVERS if variables.get(name) and not (name == LDAP_SERVER and is_ldap_off)]
 
 

@@ -18,7 +18,7 @@ import trio
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import RootAccess
-from mys3d.config.minio_access import ROOT_ACCESS, is_off, variable_refusals
+from mys3d.config.minio_access import ROOT_ACCESS, refuses_root, variable_refusals
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message, clauses
@@ -97,7 +97,7 @@ async def _replace_root_key(config: NodeConfig, ports: Ports, vault: Vault) -> N
 async def _set_root_access(ports: Ports, variable: str, *, is_new: bool) -> None:
     """`off` holds at every start. `on` holds only when it is new, because another node may have closed the access."""
     is_open = queries.settings(ports.registry.view()).root_access is RootAccess.ON
-    if is_off(variable):
+    if refuses_root(variable):
         if is_open:
             await ports.registry.propose(ChangeSettings(root_access=RootAccess.OFF))
     elif not is_open and variable and is_new:

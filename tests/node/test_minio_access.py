@@ -99,6 +99,12 @@ async def test_only_a_new_word_opens_root_access_again(cluster: Cluster) -> None
     assert cluster.accepts_root
 
 
+@pytest.mark.parametrize("word", ["true", "ON", "1"])
+async def test_as_in_minio_any_word_but_on_refuses_root(cluster: Cluster, word: str) -> None:
+    await cluster.start("n1", MINIO_API_ROOT_ACCESS=word)
+    assert not cluster.accepts_root
+
+
 async def test_a_restriction_that_appears_later_refuses_the_start(cluster: Cluster) -> None:
     plugin = {"MINIO_POLICY_PLUGIN_URL": "http://127.0.0.1:1"}
     assert has_changes(cluster.config("n1", **plugin))

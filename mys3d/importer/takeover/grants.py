@@ -17,7 +17,7 @@ from mys3d.config.minio_access import (
     LDAP_SERVER,
     ROOT_ACCESS,
     SERVERS,
-    is_off,
+    refuses_root,
     servers_in_use,
     variable_refusals,
 )
@@ -80,7 +80,7 @@ def _stored_refusals(stored: Mapping[str, str], config: NodeConfig) -> list[Mess
         for name in servers_in_use({**stored, **variables})
         if stored.get(name)
     ]
-    if is_off(stored.get(ROOT_ACCESS, "")) and ROOT_ACCESS not in variables:
+    if refuses_root(stored.get(ROOT_ACCESS, "")) and ROOT_ACCESS not in variables:
         refused.append(_needs_variable(ROOT_ACCESS, "off"))
     origins = stored.get(CORS_ORIGINS, "")
     if origins and "*" not in origins.split(",") and CORS_ORIGINS not in variables:

@@ -59,6 +59,11 @@ async def test_a_stored_restriction_needs_its_variable(tmp_path: Path, key: str,
     assert await refused(tmp_path, stored, **{name: value}) == []
 
 
+async def test_a_stored_root_access_is_open_only_with_the_word_on(tmp_path: Path) -> None:
+    (refusal,) = await refused(tmp_path, storing("api", root_access="true"))
+    assert "add MINIO_API_ROOT_ACCESS=off" in refusal
+
+
 @pytest.mark.parametrize(
     ("stored", "way_on"),
     [
