@@ -123,8 +123,8 @@ SETTINGS: Final = (
     ),
     # Trusted reverse proxies. Only their `Forwarded` and `X-Forwarded-*` headers are used.
     Setting("proxies", "s3.proxies", values.read_networks, _NETWORKS, "none"),
-    # Root's access key. Set it together with its secret, or set neither. Only the first start of a cluster uses them;
-    # generated ones are saved in the file `credentials` of the data directory.
+    # Root's access key. Set it together with its secret, or set neither. Only the first start of a cluster uses them,
+    # unless it has `minio_access`; generated ones are saved in the file `credentials` of the data directory.
     Setting(
         "access_key",
         "s3.access_key",

@@ -47,7 +47,7 @@ def has_changes(config: NodeConfig) -> bool:
     previous = _read_previous(config)
     if previous is None:
         return False
-    return previous != _configured(config, previous.salt) or bool(variable_refusals(config.minio_restrictions))
+    return previous != _configured(config, previous) or bool(variable_refusals(config.minio_restrictions))
 
 
 async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> None:
@@ -58,7 +58,7 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
         await trio.to_thread.run_sync(partial(path.unlink, missing_ok=True))
         return
     previous = await trio.to_thread.run_sync(_read_previous, config)
-    present = _configured(config, ports.entropy.token(_SALT_BYTES) if previous is None else previous.salt)
+    present = _configured(config, previous or _Configured(ports.entropy.token(_SALT_BYTES), b"", "", b""))
     refusals = variable_refusals(config.minio_restrictions)
     if previous is not None and previous.kms_secret not in (b"", present.kms_secret):
         refusals.append(Message("minio_access.kms-secret-changed", path=path))
@@ -106,13 +106,16 @@ async def _set_root_access(ports: Ports, variable: str, *, is_new: bool) -> None
         log.warning("root_access.off", note=str(Message("minio_access.root-stays-refused")))
 
 
-def _configured(config: NodeConfig, salt: bytes) -> _Configured:
+def _configured(config: NodeConfig, previous: _Configured) -> _Configured:
+    """A start without a root key keeps the previous digest. Otherwise the same key would count as new afterwards."""
+
     def digest(secret: bytes) -> bytes:
-        return secret and hmac.digest(salt, secret, "sha256")
+        return secret and hmac.digest(previous.salt, secret, "sha256")
 
     root_key = "" if config.secret_key is None else f"{config.access_key}\n{config.secret_key}"
     root_access = config.minio_restrictions.get(ROOT_ACCESS, "")
-    return _Configured(salt, digest(root_key.encode()), root_access, digest(config.minio_kms_secret))
+    root_digest = digest(root_key.encode()) or previous.root_key
+    return _Configured(previous.salt, root_digest, root_access, digest(config.minio_kms_secret))
 
 
 def _read_previous(config: NodeConfig) -> _Configured | None:

@@ -80,6 +80,13 @@ async def test_a_restart_does_not_undo_a_reset(cluster: Cluster) -> None:
     assert await cluster.start("n1", FIRST) == (FIRST[0], reset.secret_key)
 
 
+async def test_a_start_without_a_key_does_not_make_the_old_one_new(cluster: Cluster) -> None:
+    (reset,) = (await rotate_secrets(cluster.ports, cluster.vault, calls.RotateSecrets((FIRST[0],)))).keys
+    await cluster.start("n1", None)
+    assert not has_changes(cluster.config("n1", None))
+    assert await cluster.start("n1", FIRST) == (FIRST[0], reset.secret_key)
+
+
 async def test_root_does_not_take_the_key_of_a_user(cluster: Cluster) -> None:
     await cluster.ports.registry.propose(CreateUser(UserId("a" * 64), "ann", "", FIRST[0]))
     await cluster.ports.registry.propose(CreateKey("ann", b"sealed", UserId("a" * 64), cluster.vault.generation))
