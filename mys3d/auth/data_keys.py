@@ -38,6 +38,8 @@ _NONCE: Final = bytes(NONCE_BYTES)  # each key that wraps is made for one data k
 _NUMBER_BYTES: Final = 4  # of the version of a key in the ring, before what it wraps
 _OUTSIDE: Final = bytes(_NUMBER_BYTES)  # in place of that number: an `_Outside` follows
 _WITH_MINIO_SECRET: Final = 1 << 31  # added to that number: the key of MINIO_KMS_SECRET_KEY is needed as well
+_MINIO_FINGERPRINT: Final = "mys3d 2027 fingerprint of the key of MinIO"
+_FINGERPRINT_BYTES: Final = 4
 
 
 class _Outside(msgspec.Struct, frozen=True, array_like=True):
@@ -164,6 +166,11 @@ def needs_key_ring(sealing: Sealing) -> bool:
 def needs_minio_secret(sealing: Sealing) -> bool:
     """True if the data key opens only with the key of MINIO_KMS_SECRET_KEY, besides that of the ring."""
     return sealing.method != Method.CUSTOMER and _number(sealing) >= _WITH_MINIO_SECRET
+
+
+def minio_fingerprint(secret: bytes) -> bytes:
+    """Return what nodes compare in place of the key of MINIO_KMS_SECRET_KEY. Empty: there is none."""
+    return secret and blake3(secret, derive_key_context=_MINIO_FINGERPRINT).digest(_FINGERPRINT_BYTES)
 
 
 async def _wrap(ports: ObjectPorts, vault: Vault, wanted: Sealing, key: bytes) -> Sealing:

@@ -12,6 +12,7 @@ import msgspec
 
 from mys3d import __version__, limits
 from mys3d.auth.admission import admit
+from mys3d.auth.data_keys import minio_fingerprint
 from mys3d.disks.labels import DiskLabel
 from mys3d.duties.duty import is_witness
 from mys3d.duties.erasure.shard_service import ShardService
@@ -128,6 +129,7 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         disk=_with_mount_points(usage, labels),
         disk_labels=labels,
         compatibility=ports.compatibility,
+        minio_kms_fingerprint=minio_fingerprint(ports.minio_kms_secret),
         takeover=ports.takeover().state,
         blobs_missing=missing.blobs_missing,
         reconciling=missing.reconciling,

@@ -1,4 +1,4 @@
-"""The problem of members that treat regions, role ARNs or CORS differently.
+"""The problems of members that treat regions, role ARNs or CORS differently, or have different keys of MinIO.
 
 Invariant: a change of the cluster's settings is suggested only if all members that answered then agree.
 """
@@ -39,6 +39,23 @@ NOT_INHERITED: Final = Template(
         ),
     ),
 )
+KMS_KEY_DIFFERS: Final = Template(
+    "minio-kms-key-differs",
+    Kind.MINIO_KMS_KEY_DIFFERS,
+    Severity.WARNING,
+    "cluster_problems.minio-kms-key-differs",
+    "cluster_problems.minio-kms-key-differs-risk",
+    "cluster_problems.minio-kms-key-differs-remedy",
+)
+
+
+def kms_key_problems(reports: Reports) -> Iterator[Problem]:
+    groups: dict[bytes, list[NodeId]] = {}
+    for node, answer in reports.answers.items():
+        if node not in reports.witnesses:
+            groups.setdefault(answer.minio_kms_fingerprint, []).append(node)
+    if len(groups) > 1 and reports.settings.has_minio_access:
+        yield KMS_KEY_DIFFERS.problem(nodes="; ".join(sorted(map(reports.named, groups.values()))))
 
 
 def compatibility_problems(reports: Reports) -> Iterator[Problem]:

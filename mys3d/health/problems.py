@@ -20,7 +20,7 @@ from mys3d.health.clocks import clock_problems
 from mys3d.health.coding_problems import coding_problems
 from mys3d.health.disks import disk_problems
 from mys3d.health.drives import drive_problems
-from mys3d.health.minio_compatibility import compatibility_problems
+from mys3d.health.minio_compatibility import compatibility_problems, kms_key_problems
 from mys3d.health.protection import protection_problems
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, follows
@@ -288,6 +288,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *window_problems(reports),
         *rollback_problems(reports),
         *compatibility_problems(reports),
+        *kms_key_problems(reports),
     ]
     for node, answer in reports.answers.items():
         problems += disk_problems(reports, node)

@@ -80,6 +80,7 @@ class Kind(enum.StrEnum):
     UPGRADE_INCOMPLETE = "upgrade-incomplete"
     NAME_SHARED = "name-shared"
     MINIO_COMPATIBLE_DIFFERS = "minio-compatible-differs"
+    MINIO_KMS_KEY_DIFFERS = "minio-kms-key-differs"
     REPLICATION_FAILS = "replication-fails"
     TARGETS_PAUSED = "targets-paused"
     EVENTS_FAIL = "events-fail"

@@ -54,7 +54,8 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
     """Safe to repeat. Raises Rejected: the node must not start; Unavailable, OutcomeUnknown: try again."""
     path = config.data / PREVIOUS_NAME
     await ports.registry.barrier()
-    if not queries.settings(ports.registry.view()).has_minio_access:
+    settings = queries.settings(ports.registry.view())
+    if not settings.has_minio_access:
         await trio.to_thread.run_sync(partial(path.unlink, missing_ok=True))
         return
     previous = await trio.to_thread.run_sync(_read_previous, config)
@@ -64,6 +65,9 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
         refusals.append(Message("minio_access.kms-secret-changed", path=path))
     if refusals:
         raise Rejected(Reason.INVALID_COMMAND, clauses(refusals))
+    # A node that joins or was restored has no previous start, but MinIO's variable has named the default key.
+    if previous is None and settings.default_kms_key and not config.minio_kms_secret and config.kms is None:
+        log.warning("minio_kms_secret.missing", note=str(Message("minio_access.kms-secret-missing")))
     if previous is not None and previous.root_key != present.root_key:
         await _replace_root_key(config, ports, vault)
     is_new = previous is not None and previous.root_access != present.root_access

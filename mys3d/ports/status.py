@@ -125,3 +125,4 @@ class NodeStatus:
     disk_labels: dict[str, DiskLabel] = field(default_factory=dict)  # by the path of a directory, when it last worked
     compatibility: Compatibility | None = None  # as `Ports.compatibility`; None: of an older version
     takeover: TakeoverState | None = None  # None: this node has not taken over a volume
+    minio_kms_fingerprint: bytes = b""  # of its MINIO_KMS_SECRET_KEY; empty: it has none

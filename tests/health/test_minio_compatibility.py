@@ -5,6 +5,8 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from mys3d.auth.data_keys import minio_fingerprint
+from mys3d.config.cluster_settings import MinioAccess
 from mys3d.config.minio_compatibility import Compatibility
 from mys3d.health.problems import problems_of
 from mys3d.registry.levels import LEVEL
@@ -41,3 +43,15 @@ def test_the_suggested_settings_end_the_difference():
 def test_no_command_is_suggested_that_would_not_help(second, level):
     (problem,) = problems(SERVER, second, level=level)
     assert problem.remedy.startswith("Give all nodes the same values") and not problem.commands
+
+
+@pytest.mark.parametrize(
+    ("second", "access", "count"),
+    [(b"1", MinioAccess.ON, 0), (b"2", MinioAccess.ON, 1), (b"", MinioAccess.ON, 1), (b"", MinioAccess.OFF, 0)],
+)
+def test_members_that_cannot_read_what_the_others_encrypt_are_named(second, access, count):
+    n1, n2 = ({"minio_kms_fingerprint": minio_fingerprint(each * 32)} for each in (b"1", second))
+    found = reports(2, n1=n1, n2=n2)
+    found = replace(found, settings=structs.replace(found.settings, minio_access=access))
+    texts = [each.text for each in problems_of(found, 0) if each.kind == "minio-kms-key-differs"]
+    assert [text.endswith(": n1; n2.") for text in texts] == [True] * count

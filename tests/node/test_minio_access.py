@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
+from structlog.testing import capture_logs
 
 from mys3d.admin import calls
 from mys3d.admin.access.users import rotate_secrets
@@ -127,6 +128,18 @@ async def test_the_key_for_encryption_may_be_added_but_not_lost_by_mistake(clust
             await cluster.start("n1", **environ)
     (cluster.folder / "n1" / PREVIOUS_NAME).unlink()
     assert await cluster.start("n1") == FIRST
+
+
+async def test_a_joining_or_restored_node_without_the_key_for_encryption_warns(cluster: Cluster) -> None:
+    async def warns(node: str, **environ: str) -> bool:
+        with capture_logs() as logs:
+            await cluster.start(node, **environ)
+        return any(each["event"] == "minio_kms_secret.missing" for each in logs)
+
+    assert not await warns("n3")
+    await cluster.ports.registry.propose(ChangeSettings(default_kms_key="key"))
+    assert await warns("n4")
+    assert not await warns("n5", MINIO_KMS_SECRET_KEY=f"key:{base64.b64encode(bytes(32)).decode()}")
 
 
 async def test_a_damaged_note_names_the_way_on(cluster: Cluster) -> None:
