@@ -46,6 +46,8 @@ _READING: Final = frozenset(
 )
 # Some commands of these names take something away, and have no question of their own.
 _TAKING: Final = frozenset({"delete", "detach", "disable", "remove", "rotate"})
+# These delete data for good, so --yes confirms what they do, but not on which node.
+_DELETING: Final = frozenset({"delete", "delete-files", "empty", "lost", "prune"})
 _ANNOUNCED: Final = "mys3d.announced_node"  # in the context of a command
 
 _OPTIONS = (
@@ -181,7 +183,7 @@ def announce(node: Note, code: Exit) -> None:
     """Say once which node was found, before the command can change it.
 
     A script that runs in the wrong directory must not reach that node. So without a terminal the command ends with
-    `code`. A command that would destroy something and has no question of its own asks here.
+    `code`. A command that would destroy something and will ask no question of its own asks here.
     """
     context = click.get_current_context(silent=True)
     if context is None or _ANNOUNCED in context.meta:
@@ -195,7 +197,8 @@ def announce(node: Note, code: Exit) -> None:
     refusal = Failure(f"this machine has {found}, and no directory was named", hint, code)
     if not has_terminal():
         raise refusal
-    if "yes" in context.params or context.command.name not in _TAKING:
+    name, yes = context.command.name, context.params.get("yes")
+    if not (name in _TAKING if yes is None else yes and name in _DELETING):
         echo(f"mys3d: using {found}", err=True)
     elif not ask_yes(f"No directory was named. Use {found}?"):
         raise refusal

@@ -82,7 +82,7 @@ def test_a_command_that_can_change_something_first_says_which_node_it_has_found(
 
 
 @pytest.mark.usefixtures("terminal")
-@pytest.mark.parametrize("words", [("remove", "n2"), ("key", "delete", "K")])
+@pytest.mark.parametrize("words", [("bucket", "delete", "photos", "--yes"), ("remove", "n2"), ("key", "delete", "K")])
 def test_nothing_is_destroyed_on_a_found_node_without_a_question(
     mys3d: Any, tmp_path: Path, state: Path, words: tuple[str, ...]
 ) -> None:
@@ -92,9 +92,7 @@ def test_nothing_is_destroyed_on_a_found_node_without_a_question(
 
 
 @pytest.mark.usefixtures("terminal")
-@pytest.mark.parametrize(
-    "words", ["bucket delete photos", "snapshot schedule backups --daily 14 --lock-daily 14d", "alerts remove"]
-)
+@pytest.mark.parametrize("words", ["snapshot schedule backups --daily 14 --lock-daily 14d", "alerts remove"])
 def test_yes_adds_no_question(mys3d: Any, tmp_path: Path, state: Path, words: str) -> None:
     node = note_node(state, tmp_path / "n1")
     said = mys3d(*words.split(), "--yes").stderr
