@@ -308,10 +308,11 @@ def test_a_full_volume(project: Project, setup: Setup, small_disk: Path) -> None
     project.must("up", "-d", "minio")
     wait_for_progress(project, 1)
     fill_up(small_disk, 0)
-    stall = re.compile(r"(?i)the takeover cannot continue.*(space|full)")
-    eventually(lambda: stall.search(project.log()), READY_SECONDS, "the log has the cause", 1, explain=project.log)
+    # The node ends if its journal is the first to lack space, and otherwise waits.
+    cause = re.compile(r"free some space|the takeover cannot continue.*(space|full)")
+    eventually(lambda: cause.search(project.log()), READY_SECONDS, "the log has the cause", 1, explain=project.log)
     assert get("/minio/health/ready")[0] != 200
-    print(project.log())
+    project.must("stop", "minio")
 
     filler.unlink()
     project.docker.must("update", "--cpus=1", project.store()["Id"])
