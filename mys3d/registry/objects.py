@@ -444,7 +444,7 @@ def _refusal_of_removal(tx: Transaction, bucket: BucketId, key: ObjectKey, wante
         versions.newest(tx, bucket, key) if wanted.version is None else versions.find(tx, bucket, key, wanted.version)
     )
     if condition.if_exists and (found is None or found.is_marker):
-        return VersionRemoved(key, existed=False, reason=Reason.NO_SUCH_KEY, detail="If-Match on a missing key")
+        return VersionRemoved(key, existed=False, reason=Reason.NO_SUCH_KEY)
     if found is None:
         return VersionRemoved(key, existed=False, version=wanted.version)
     failed = _failed(found, condition)
