@@ -215,7 +215,7 @@ def test_the_calls_of_the_admin_api_that_grant_are_known() -> None:
         "backup-schedule-set", "backup-schedule-resume", "backup-schedule-run",
         "apply", "backup-rows", "console-link", "handover", "key-change", "key-create", "key-root", "key-rotate",
         "policy-put", "replication-add", "rights", "target-add", "token", "user-create", "user-password",
-        "alerts-set", "disk-add", "disk-replace", "disk-remove", "import-begin", "import-confirm",
+        "alerts-set", "disk-add", "disk-replace", "disk-remove", "import-begin", "import-confirm", "takeover-accept",
     }  # fmt: skip
 
 

@@ -17,8 +17,10 @@ from mys3d.admin import calls
 from mys3d.admin.topology.plans import Stored
 from mys3d.admin.topology.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
+from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.root import root
+from mys3d.cli.takeover import commands as takeover
 from mys3d.config.cluster_settings import DiskTiering
 from mys3d.duties.buckets.restores import BUCKET_QUOTA
 from mys3d.messages import Message, verbatim
@@ -26,6 +28,7 @@ from mys3d.messages.wire import to_plain
 from mys3d.model import restores, schedules
 from mys3d.model.imports import Phase
 from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
+from mys3d.model.scrub import ScrubReport, ScrubState
 from mys3d.model.snapshot_schedules import Retention
 from tests.cli.buckets import test_snapshot_restore
 from tests.cli.departures import NODE, status_with
@@ -52,6 +55,7 @@ class Case:
     hint: str  # the command that shows the job again
     others: Mapping[str, object] = field(default_factory=dict)  # to later calls, by their names
     ends_when_blocked: bool = False  # the cluster itself gives up, so `blocked` is a result
+    only: Callable[[], None] | None = None  # the step that follows the job, if the others need a volume
 
 
 def member_cases() -> Iterator[Case]:
@@ -188,7 +192,29 @@ def backup_cases() -> Iterator[Case]:
         )
 
 
-CASES = [*member_cases(), *disk_cases(), *reclaim_cases(), *restore_cases(), *import_cases(), *backup_cases()]
+def takeover_cases() -> Iterator[Case]:
+    def scrub(state: ScrubState, finished_at: int) -> list[calls.ScrubAnswer]:
+        return [calls.ScrubAnswer("n1", ScrubReport(state, True, 1, 1, 0.5, 0, 0, finished_at, 0, 0, 0))]
+
+    yield Case(
+        command="takeover delete-files --yes",
+        start=(scrub(ScrubState.WAITING, 0), scrub(ScrubState.RUNNING, 0)),
+        poll="scrub",
+        running=scrub(ScrubState.RUNNING, 0),
+        blocked=scrub(ScrubState.PAUSED, 0),
+        done=scrub(ScrubState.WAITING, 1),
+        blocked_code=Exit.REFUSED,
+        blocked_words="MinIO's files are kept",
+        hint="nothing was deleted",
+        ends_when_blocked=True,
+        only=lambda: takeover._scrub(config_of({})),
+    )
+
+
+CASES = [
+    *member_cases(), *disk_cases(), *reclaim_cases(), *restore_cases(), *import_cases(), *backup_cases(),
+    *takeover_cases(),
+]  # fmt: skip
 each_case = pytest.mark.parametrize("case", CASES, ids=[case.command for case in CASES])
 Run = Callable[[Case, Iterable[object]], Result]
 
@@ -223,6 +249,8 @@ def run(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> Run:
             return to_plain(response)
 
         monkeypatch.setattr(admin_client, "ask_any", ask_any)
+        if (only := case.only) is not None:
+            monkeypatch.setattr(command_of(case), "callback", lambda **_: only())
         result: Result = mys3d(*case.command.split())
         if result.exception is not None and not isinstance(result.exception, SystemExit):
             raise result.exception

@@ -25,7 +25,7 @@ UNUSED: Any = None
 @pytest.mark.parametrize(
     ("setting", "value", "told", "default"),
     [
-        ("region", "eu-west-3", "region", "us-east-1"),
+        ("region", "eu-west-3", "own_region", "us-east-1"),
         ("domains", ("s3.example.org",), "domains", ()),
         ("signature_v2", False, "accepts_v2", True),
         ("guess_types", False, "guesses_types", True),

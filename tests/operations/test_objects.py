@@ -274,7 +274,7 @@ async def test_an_object_of_one_put_is_its_only_part(stored: Any) -> None:
 )
 async def test_a_part_that_there_is_not(in_parts: Any, url: str, headers: dict[str, str], code: str) -> None:
     found = await in_parts("GET", url, headers=headers)
-    assert (found.status, found.code) == (400, code)
+    assert (found.status, found.code) == (416 if code == "InvalidPartNumber" else 400, code)
 
 
 async def test_every_answer_about_an_object_keeps_browsers_from_guessing_its_type(bucket: Any) -> None:
