@@ -268,3 +268,4 @@ service_poll_seconds: Final = 0.5  # The poll interval while it waits for that.
 service_log_lines: Final = 15  # The lines of the log that are shown when the service does not start.
 # How often a node asks again for the others' `s3.minio_compatible`, while one is away or not upgraded.
 compatibility_look_seconds: Final = 30.0
+configured_root_keys_max: Final = 32  # The configured keys of root that a cluster with `minio_access` remembers.

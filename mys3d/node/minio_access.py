@@ -4,9 +4,11 @@ MinIO has whichever root key its environment names. Here several nodes share one
 node applies its configured key only if that differs from the one of its own previous start.
 
 Invariant: a start with an unchanged configuration never brings back a key that was replaced, or access that was closed.
+A key that root has had comes back only through a node that was configured with root's present key.
 Source: docs/decisions/0146-minio-access.md.
 """
 
+import hashlib
 import hmac
 from functools import partial
 from typing import Final
@@ -22,6 +24,7 @@ from mys3d.config.minio_access import ROOT_ACCESS, refuses_root, variable_refusa
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message, clauses
+from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -29,6 +32,7 @@ from mys3d.registry.commands import ChangeSettings, ReplaceRootKey
 
 PREVIOUS_NAME: Final = "minio-access.json"
 _SALT_BYTES: Final = 16
+_DIGEST_BYTES: Final = 16
 
 log = structlog.get_logger("mys3d.node")
 
@@ -68,34 +72,60 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
     # A node that joins or was restored has no previous start, but MinIO's variable has named the default key.
     if previous is None and settings.default_kms_key and not config.minio_kms_secret and config.kms is None:
         log.warning("minio_kms_secret.missing", note=str(Message("minio_access.kms-secret-missing")))
-    if previous is not None and previous.root_key != present.root_key:
-        await _replace_root_key(config, ports, vault)
+    if previous is None or previous.root_key != present.root_key:
+        await _follow_root_key(config, ports, vault, previous)
     is_new = previous is not None and previous.root_access != present.root_access
     await _set_root_access(ports, present.root_access, is_new=is_new)
     if present != previous:
         await trio.to_thread.run_sync(write_aside, path, msgspec.json.encode(present))
 
 
-async def _replace_root_key(config: NodeConfig, ports: Ports, vault: Vault) -> None:
+async def _follow_root_key(config: NodeConfig, ports: Ports, vault: Vault, previous: _Configured | None) -> None:
     former = await ports.registry.scan(queries.current_root_key)
-    if config.access_key is None or config.secret_key is None or former is None:
+    first = former and queries.credential(ports.registry.view(), AccessKey(former.root_id))
+    if config.access_key is None or config.secret_key is None or former is None or first is None:
         return
     name = AccessKey(config.access_key)
     secrets = vault.accepted(former.access_key, former.sealed_secret, ports.clock.now())
+    digest = await trio.to_thread.run_sync(_shared_digest, first, name, config.secret_key)
+    is_known = digest in first.configured_digests
     if (former.access_key, *secrets) == (name, config.secret_key):
-        return  # another node has applied it
+        if not is_known:  # the cluster was created with it
+            await _propose(ports, ReplaceRootKey(name, name, b"", vault.generation, digest))
+        return
+    if previous is None:
+        return
+    present = vault.open(former.access_key, former.sealed_secret)
+    if is_known and previous.root_key != _root_digest(previous.salt, former.access_key, present):
+        log.warning("root_key.outdated", access_key=name, note=str(Message("minio_access.root-key-outdated")))
+        return
     sealed = vault.seal(name, config.secret_key, ports.entropy.token(NONCE_BYTES))
-    try:
-        await ports.registry.propose(ReplaceRootKey(former.access_key, name, sealed, vault.generation))
-    except Rejected as refusal:
-        if refusal.reason is Reason.ACCESS_KEY_EXISTS:
-            raise Rejected(refusal.reason, Message("minio_access.root-key-taken", access_key=name)) from refusal
-        if refusal.reason in (Reason.KEYS_ROTATED, Reason.RIGHTS_CHANGED):
-            raise Unavailable(message_of(refusal)) from refusal
-        raise
+    await _propose(ports, ReplaceRootKey(former.access_key, name, sealed, vault.generation, digest))
     log.warning("root_key.replaced", access_key=name, note=str(Message("minio_access.root-key-replaced")))
     if name != former.access_key:
         log.warning("root_key.renamed", former=former.access_key, note=str(Message("minio_access.root-key-renamed")))
+
+
+def _shared_digest(first: Credential, access_key: str, secret: str) -> bytes:
+    """Blocks. The hash is slow because backups contain it, and root's secret opens them."""
+    salt = f"{first.created_at} {access_key}".encode()
+    return hashlib.scrypt(secret.encode(), salt=salt, n=2**14, r=8, p=1, dklen=_DIGEST_BYTES)
+
+
+def _root_digest(salt: bytes, access_key: str | None, secret: str) -> bytes:
+    return hmac.digest(salt, f"{access_key}\n{secret}".encode(), "sha256")
+
+
+async def _propose(ports: Ports, command: ReplaceRootKey) -> None:
+    try:
+        await ports.registry.propose(command)
+    except Rejected as refusal:
+        if refusal.reason is Reason.ACCESS_KEY_EXISTS:
+            why = Message("minio_access.root-key-taken", access_key=command.access_key)
+            raise Rejected(refusal.reason, why) from refusal
+        if refusal.reason in (Reason.KEYS_ROTATED, Reason.RIGHTS_CHANGED):
+            raise Unavailable(message_of(refusal)) from refusal
+        raise
 
 
 async def _set_root_access(ports: Ports, variable: str, *, is_new: bool) -> None:
@@ -116,9 +146,9 @@ def _configured(config: NodeConfig, previous: _Configured) -> _Configured:
     def digest(secret: bytes) -> bytes:
         return secret and hmac.digest(previous.salt, secret, "sha256")
 
-    root_key = "" if config.secret_key is None else f"{config.access_key}\n{config.secret_key}"
+    secret = config.secret_key
     root_access = config.minio_restrictions.get(ROOT_ACCESS, "")
-    root_digest = digest(root_key.encode()) or previous.root_key
+    root_digest = previous.root_key if secret is None else _root_digest(previous.salt, config.access_key, secret)
     return _Configured(previous.salt, root_digest, root_access, digest(config.minio_kms_secret))
 
 

@@ -7,6 +7,7 @@ Source: docs/decisions/0146-minio-access.md.
 import msgspec
 from msgspec.structs import replace
 
+from mys3d import limits
 from mys3d.config.cluster_settings import RootAccess
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import ROOTS, Credential
@@ -45,13 +46,14 @@ class ReplaceRootKey(msgspec.Struct, frozen=True, array_like=True, tag="rootkey"
     """Give root another secret, or another access key. As in MinIO, the latter also disables root's service accounts.
 
     Refused: RIGHTS_CHANGED (root no longer signs with `former`), ACCESS_KEY_EXISTS (a user has the new key),
-    KEYS_ROTATED (the secret is sealed under an earlier cluster key).
+    KEYS_ROTATED (the secret is sealed under an earlier cluster key), INVALID_COMMAND (a new key has no secret).
     """
 
     former: AccessKey
     access_key: AccessKey
-    sealed_secret: bytes
+    sealed_secret: bytes  # empty, with the same access key: the secret stays
     generation: int
+    digest: bytes = b""  # of the key, if it comes from a node's configuration
 
     def fault(self) -> str:
         return faults.names(self.former, self.access_key) or faults.number(self.generation)
@@ -62,13 +64,20 @@ class ReplaceRootKey(msgspec.Struct, frozen=True, array_like=True, tag="rootkey"
         former, key = keyring.credential(tx, self.former), keyring.credential(tx, self.access_key)
         if former is None or not former.is_root or former.is_disabled:
             return Rejected(Reason.RIGHTS_CHANGED)
+        if not self.sealed_secret and self.access_key != self.former:
+            return Rejected(Reason.INVALID_COMMAND)
         if (key is not None and not key.is_root) or users.user(tx, UserId(self.access_key)) is not None:
             return Rejected(Reason.ACCESS_KEY_EXISTS)
         if self.access_key != self.former:
             for each in (former, *_service_accounts(tx)):
                 keyring.put_credential(tx, replace(each, is_disabled=True))
         key = key or Credential(FORMAT, self.access_key, b"", former.user, True, at.now, stands_for=former.root_id)
-        keyring.put_credential(tx, replace(key, sealed_secret=self.sealed_secret, is_disabled=False))
+        keyring.put_credential(
+            tx, replace(key, sealed_secret=self.sealed_secret or key.sealed_secret, is_disabled=False)
+        )
+        if self.digest and (first := keyring.credential(tx, AccessKey(former.root_id))) is not None:
+            digests = (*(each for each in first.configured_digests if each != self.digest), self.digest)
+            keyring.put_credential(tx, replace(first, configured_digests=digests[-limits.configured_root_keys_max :]))
         return Applied(at.index)
 
 

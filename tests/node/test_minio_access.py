@@ -81,6 +81,25 @@ async def test_a_restart_does_not_undo_a_reset(cluster: Cluster) -> None:
     assert await cluster.start("n1", FIRST) == (FIRST[0], reset.secret_key)
 
 
+@pytest.mark.parametrize("name", ["the-root", "other-root"])
+async def test_a_node_that_missed_a_change_undoes_no_later_one(cluster: Cluster, name: str) -> None:
+    leaked, third = (name, "second-secret"), (name, "third-secret")
+    await cluster.start("n3")
+    await cluster.start("n1", leaked)
+    (reset,) = (await rotate_secrets(cluster.ports, cluster.vault, calls.RotateSecrets((name,)))).keys
+    with capture_logs() as logs:
+        assert await cluster.start("n2", leaked) == (name, reset.secret_key)
+    assert [each["event"] for each in logs] == ["root_key.outdated"]
+    assert await cluster.start("n1", third) == third
+    assert await cluster.start("n3", leaked) == third
+
+
+async def test_the_first_key_does_not_come_back_through_a_node_that_never_had_it(cluster: Cluster) -> None:
+    await cluster.start("joined", None)
+    (reset,) = (await rotate_secrets(cluster.ports, cluster.vault, calls.RotateSecrets((FIRST[0],)))).keys
+    assert await cluster.start("joined", FIRST) == (FIRST[0], reset.secret_key)
+
+
 async def test_a_start_without_a_key_does_not_make_the_old_one_new(cluster: Cluster) -> None:
     (reset,) = (await rotate_secrets(cluster.ports, cluster.vault, calls.RotateSecrets((FIRST[0],)))).keys
     await cluster.start("n1", None)

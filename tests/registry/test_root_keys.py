@@ -44,6 +44,7 @@ def test_root_keeps_its_id_through_any_access_keys(store):
     [
         (ReplaceRootKey("middle", "of-ann", b"new", 0), Reason.ACCESS_KEY_EXISTS),
         (ReplaceRootKey("middle", "b" * 64, b"new", 0), Reason.ACCESS_KEY_EXISTS),
+        (ReplaceRootKey("middle", "other", b"", 0), Reason.INVALID_COMMAND),
         (ReplaceRootKey("of-ann", "other", b"new", 0), Reason.RIGHTS_CHANGED),
         (ReplaceRootKey("middle", "other", b"new", 1), Reason.KEYS_ROTATED),
     ],
