@@ -31,7 +31,7 @@ from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
 from mys3d.node.identity import founding
 from mys3d.node.identity.acquaintances import Acquaintances
-from mys3d.node.minio_access import follow_variables
+from mys3d.node.minio_access import follow_variables, has_changes
 from mys3d.peers.identity import Identity
 from mys3d.placement.copies import default_survive
 from mys3d.ports import Ports
@@ -85,6 +85,21 @@ async def become_ready(
     for difference in settings_that_differ(ports, initial):
         log.warning("a setting of the cluster differs from this node's configuration", setting=difference)
     return name
+
+
+async def wait_to_open(config: NodeConfig, identity: Identity, ports: Ports, begun: trio.Event) -> bool:
+    """Keep the ports of a new cluster closed until it has its root key and its first buckets, but not for long.
+
+    Tests send requests as soon as a port answers. An existing cluster answers at once, with what it waits for, unless
+    MinIO's variables have changed. Returns True if those are not applied yet, so that no access key may be accepted.
+    """
+    view = ports.registry.view()
+    has_cluster, settings = queries.cluster(view) is not None, queries.settings(view)
+    is_changed = await trio.to_thread.run_sync(has_changes, config, settings if has_cluster else None)
+    if is_changed or (founding.is_founder(identity) and not has_cluster):
+        with trio.move_on_after(limits.first_start_seconds):
+            await begun.wait()
+    return is_changed and not begun.is_set()
 
 
 async def catch_up(ports: Ports) -> None:

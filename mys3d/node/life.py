@@ -91,9 +91,9 @@ from mys3d.minio.metrics import PAGES
 from mys3d.model.access import Authority
 from mys3d.model.admin_calls import RUN_BYTES
 from mys3d.model.names import NodeId
-from mys3d.node import duty_lists, minio_access
+from mys3d.node import duty_lists
 from mys3d.node.backup_processes import BackupProcesses, Directories
-from mys3d.node.bootstrap import become_ready
+from mys3d.node.bootstrap import become_ready, wait_to_open
 from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
@@ -124,7 +124,6 @@ from mys3d.peers.marks import Marks
 from mys3d.peers.network import PeerNetwork
 from mys3d.ports import Mirrors, Ports
 from mys3d.ports.downloads import Downloads
-from mys3d.registry import queries
 from mys3d.runtime.buffers import Buffers
 from mys3d.web import admin_keys, in_flight
 from mys3d.web import takeover as takeover_front
@@ -136,6 +135,7 @@ from mys3d.web.forwarded import Proxies
 from mys3d.web.health import Health
 from mys3d.web.metrics import Scrape
 from mys3d.web.minio_metrics import MinioScrape
+from mys3d.web.refusal import refuse_while_starting
 from mys3d.web.relay import relay
 from mys3d.web.serve import Bound, serve_front
 from mys3d.web.signpost import Signpost
@@ -165,6 +165,7 @@ class Node:
 
     pool: Pool | None = None  # None: there are no gateways
     is_restarting = False
+    is_held = False  # the ports opened before MinIO's variables were applied, so this run accepts no access key
     has_cleaned_up = False  # after the backups of its last run
 
     def __init__(self, metadata: Metadata, identity: Identity, blobs: BlobStore, stop: trio.Event, life: Life) -> None:
@@ -387,7 +388,7 @@ class Node:
             async with trio.open_nursery() as front:
                 opened, is_open = trio.open_memory_channel[Bound](1)
                 drivers.start_soon(self._begin, is_open, on_ready)
-                await self._until_begun()
+                self.is_held = await wait_to_open(self.config, self.identity, self.ports, self.begun)
                 bound = await front.start(self._front)
                 async with announced(self.config, self.files, founding.addresses_of(self.config), self.run_name):
                     self.announced.set()
@@ -426,16 +427,9 @@ class Node:
         self.is_restarting = self.is_restarting or not self.stop.is_set()
         self.stop.set()
 
-    async def _until_begun(self) -> None:
-        """Keep the ports of a new cluster closed until it has its root key and its first buckets.
-
-        Tests send requests as soon as a port answers. An existing cluster answers at once, with what it waits for.
-        It waits as well if MinIO's variables have changed, so that a replaced root key opens nothing meanwhile.
-        """
-        is_new = founding.is_founder(self.identity) and queries.cluster(self.ports.registry.view()) is None
-        if is_new or await trio.to_thread.run_sync(minio_access.has_changes, self.config):
-            with trio.move_on_after(limits.first_start_seconds):
-                await self.begun.wait()
+    @property
+    def _serves_after_restart(self) -> bool:
+        return self.is_held or self.takeover.is_pending
 
     async def _begin(self, is_open: trio.MemoryReceiveChannel[Bound], on_ready: Ready | None) -> None:
         """Say that this node is ready, as soon as it is."""
@@ -457,8 +451,9 @@ class Node:
             await later.start(add_webhooks, config.webhooks, self.ports, self.keys.vault)
             self.begun.set()
             bound = await is_open.receive()
-            if self.takeover.is_pending:  # the next run serves, so no part of this one has to change its answers
-                await self.takeover.complete(self._admin_services())
+            if self._serves_after_restart:  # so no part of this run has to change its answers
+                if self.takeover.is_pending:
+                    await self.takeover.complete(self._admin_services())
                 self.restart()
                 return
             log.info("ready", node=self.identity.node, s3=bound.s3, admin=bound.admin)
@@ -477,6 +472,7 @@ class Node:
         answer = partial(serve_minio, services, parts, partial(serve_control, services, partial(serve, services)))
         # A site has a host name of its own, so its scripts reach nothing else.
         front = partial(serve_site, replace(services, sandboxes_pages=False), answer)
+        front_now = takeover_front.refuse if self.takeover.is_pending else front
         minio = MinioScrape(
             lambda path: PAGES[path](parts), partial(scraper, services), config.metrics_token, config.s3_metrics_open
         )
@@ -489,12 +485,12 @@ class Node:
         await self._load_certificates()
         await serve_front(
             s3_app(
-                takeover_front.refuse if self.takeover.is_pending else front,
+                refuse_while_starting if self.is_held else front_now,
                 health,
                 signpost,
                 config.domains,
                 proxies=proxies,
-                minio=minio,
+                minio=None if self.is_held else minio,
                 recent=self.recent,
                 websites=config.websites,
                 probe=probe_routes(services),
@@ -506,9 +502,9 @@ class Node:
                 health,
                 Scrape(status, config.metrics_token, config.metrics_open, measures),
                 note=self.audit.note,
-                pages=console_routes(console),
-                transfers=partial(relay, partial(serve, services)),
-                admit_key=partial(admin_keys.admit, services, parts),
+                pages=None if self.is_held else console_routes(console),
+                transfers=refuse_while_starting if self.is_held else partial(relay, partial(serve, services)),
+                admit_key=admin_keys.admit_nobody if self.is_held else partial(admin_keys.admit, services, parts),
                 proxies=proxies,
             ),
             str(config.admin_bind),
@@ -541,7 +537,7 @@ class Node:
         )
 
     def _gateways(self, services: Services) -> Pool | None:
-        if self.config.gateways == 0 or not machine.IS_SUPPORTED or self.takeover.is_pending:
+        if self.config.gateways == 0 or not machine.IS_SUPPORTED or self._serves_after_restart:
             return None
         parts = Parts(self.ports, services, self.audit, self.recent, self.blobs)
         self.pool = Pool(self.config, parts, self.store)

@@ -19,7 +19,7 @@ import trio
 
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
-from mys3d.config.cluster_settings import RootAccess
+from mys3d.config.cluster_settings import ClusterSettings, RootAccess
 from mys3d.config.minio_access import ROOT_ACCESS, refuses_root, variable_refusals
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import write_aside
@@ -46,8 +46,14 @@ class _Configured(msgspec.Struct, frozen=True):
     kms_secret: bytes
 
 
-def has_changes(config: NodeConfig) -> bool:
-    """True when this start may take access away, so that no request should be answered before. Blocks."""
+def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> bool:
+    """True when this start may take access away, so that no request should be answered before. Blocks.
+
+    `settings`: those of the cluster. None: this node does not know them yet.
+    """
+    may_close = settings is None or (settings.has_minio_access and settings.root_access is RootAccess.ON)
+    if may_close and refuses_root(config.minio_restrictions.get(ROOT_ACCESS, "")):
+        return True
     previous = _read_previous(config)
     if previous is None:
         return False

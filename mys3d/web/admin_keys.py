@@ -18,7 +18,7 @@ from mys3d.admin.services import Services as Parts
 from mys3d.api.authenticate import verify_claim
 from mys3d.api.services import Services
 from mys3d.auth.authors import author_of
-from mys3d.errors import S3Error
+from mys3d.errors import S3Error, Unavailable
 from mys3d.messages import Message
 from mys3d.policy.facts import Context, Principal
 from mys3d.ports import ADMIN, Event
@@ -83,3 +83,8 @@ async def admit(services: Services, parts: Parts, scope: Scope) -> KeyCaller:
     if principal.via is not None:  # the console signs in no session either
         raise Refused("expected an access key of root or of a user, found temporary credentials", "InvalidToken")
     return KeyCaller(services, parts, request, principal, claim.content_sha256)
+
+
+async def admit_nobody(_: Scope) -> KeyCaller:
+    """Stand in for `admit` while root's key may be outdated. Raises Unavailable."""
+    raise Unavailable(Message("minio_access.not-applied-yet"))

@@ -10,7 +10,7 @@ from typing import Final
 
 from mys3d.errors import S3Error
 from mys3d.s3 import errors
-from mys3d.s3.message import Request, Response
+from mys3d.s3.message import BodySource, Request, Response
 from mys3d.web.answer import date_line
 from mys3d.web.head import BadHead
 
@@ -26,6 +26,10 @@ def slow_down(request: Request, why: str, code: str = "SlowDown") -> Response:
     headers.append((b"content-type", b"application/xml"))
     body = errors.render(shown, request.raw_path.decode("latin-1"), request.id, "")
     return Response(errors.status_of(shown), headers, body)
+
+
+async def refuse_while_starting(request: Request, _: BodySource) -> Response:
+    return slow_down(request, "This node is starting. Try again later.", "ServiceUnavailable")
 
 
 def refusal(error: BadHead, request_id: str) -> bytes:

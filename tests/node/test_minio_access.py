@@ -132,6 +132,14 @@ async def test_as_in_minio_any_word_but_on_refuses_root(cluster: Cluster, word: 
     assert not cluster.accepts_root
 
 
+async def test_a_first_start_that_closes_root_access_counts_as_a_change(cluster: Cluster) -> None:
+    config = cluster.config("n3", MINIO_API_ROOT_ACCESS="off")
+    assert has_changes(config, None)
+    assert has_changes(config, queries.settings(cluster.ports.registry.view()))
+    await cluster.start("n3", MINIO_API_ROOT_ACCESS="off")
+    assert not has_changes(config, queries.settings(cluster.ports.registry.view()))
+
+
 async def test_a_restriction_that_appears_later_refuses_the_start(cluster: Cluster) -> None:
     plugin = {"MINIO_POLICY_PLUGIN_URL": "http://127.0.0.1:1"}
     assert has_changes(cluster.config("n1", **plugin))
