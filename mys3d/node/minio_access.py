@@ -8,7 +8,6 @@ A key that root has had comes back only through a node that was configured with 
 Source: docs/decisions/0146-minio-access.md.
 """
 
-import hashlib
 import hmac
 from functools import partial
 from typing import Final
@@ -17,6 +16,7 @@ import msgspec
 import structlog
 import trio
 
+from mys3d.auth.slow_hash import derive_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import ClusterSettings, RootAccess
@@ -115,7 +115,7 @@ async def _follow_root_key(config: NodeConfig, ports: Ports, vault: Vault, previ
 def _shared_digest(first: Credential, access_key: str, secret: str) -> bytes:
     """Blocks. The hash is slow because backups contain it, and root's secret opens them."""
     salt = f"{first.created_at} {access_key}".encode()
-    return hashlib.scrypt(secret.encode(), salt=salt, n=2**14, r=8, p=1, dklen=_DIGEST_BYTES)
+    return derive_key(secret, salt)[:_DIGEST_BYTES]
 
 
 def _root_digest(salt: bytes, access_key: str | None, secret: str) -> bytes:
