@@ -26,7 +26,7 @@ from mys3d.model.names import AccessKey
 from mys3d.model.objects import Checksum, Sealing
 from mys3d.ports import Buffer, Entropy, KeyServer, ObjectPorts
 from mys3d.registry import queries
-from mys3d.registry.commands import AddEncryptionKey
+from mys3d.registry.commands import AddEncryptionKey, ChangeSettings
 
 KEY_BYTES: Final = 32
 SALT_BYTES: Final = 16
@@ -173,6 +173,17 @@ def minio_fingerprint(secret: bytes) -> bytes:
     return secret and blake3(secret, derive_key_context=_MINIO_FINGERPRINT).digest(_FINGERPRINT_BYTES)
 
 
+async def agree_on_minio_secret(ports: ObjectPorts) -> bool:
+    """Return False if the cluster needs a key of MinIO that this node lacks. With `minio_access`, the first node that
+    has one makes it the cluster's. Raises Unavailable, OutcomeUnknown."""
+    own, settings = minio_fingerprint(ports.minio_kms_secret).hex(), queries.settings(ports.registry.view())
+    if own and settings.has_minio_access and not settings.minio_kms_fingerprint:
+        await ports.registry.barrier()
+        if not queries.settings(ports.registry.view()).minio_kms_fingerprint:
+            await ports.registry.propose(ChangeSettings(minio_kms_fingerprint=own))
+    return queries.settings(ports.registry.view()).minio_kms_fingerprint in ("", own)
+
+
 async def _wrap(ports: ObjectPorts, vault: Vault, wanted: Sealing, key: bytes) -> Sealing:
     if ports.key_server is not None:
         by = await ports.key_server.wrapping_key(name_of(wanted))
@@ -180,7 +191,10 @@ async def _wrap(ports: ObjectPorts, vault: Vault, wanted: Sealing, key: bytes) -
         return replace(wanted, data_key=_OUTSIDE + msgspec.msgpack.encode(outside))
     found = await _newest(ports, vault, name_of(wanted))
     secret, number = secret_of(vault, found), found.number
-    if ports.minio_kms_secret and queries.settings(ports.registry.view()).has_minio_access:
+    has_minio_access = queries.settings(ports.registry.view()).has_minio_access
+    if has_minio_access and not await agree_on_minio_secret(ports):
+        raise KeyRefused(Message("minio_access.kms-secret-missing"))
+    if has_minio_access and ports.minio_kms_secret:
         secret, number = blake3(ports.minio_kms_secret, key=secret).digest(), number + _WITH_MINIO_SECRET
     return replace(
         wanted, data_key=number.to_bytes(_NUMBER_BYTES, "big") + _wrapped(ports, secret, key, wanted.context)

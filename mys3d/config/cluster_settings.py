@@ -109,7 +109,7 @@ class About(msgspec.Struct, frozen=True):
     most: int = 0
     wrong: str = ""  # the message for a number out of bounds; the same in all releases
     is_for_tests: bool = False  # the console neither offers nor accepts it
-    is_inherited: bool = False  # the default for a setting of nodes, so it has no key or variable of its own
+    is_inherited: bool = False  # it comes from a setting of nodes, so it has no key or variable of its own
 
 
 class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
@@ -310,6 +310,14 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
         str,
         About("the `s3.cors_origins` that nodes inherit with `minio_compatible`, with commas", is_inherited=True),
     ] = "*"
+    minio_kms_fingerprint: Annotated[
+        str,
+        About(
+            "identifies the MINIO_KMS_SECRET_KEY that encrypted objects need. With `minio_access`, the first node "
+            "that has such a key sets it, and a node without that key encrypts nothing",
+            is_inherited=True,
+        ),
+    ] = ""
 
     @property
     def has_minio_access(self) -> bool:

@@ -9,13 +9,14 @@ Source: docs/decisions/0146-minio-access.md.
 """
 
 import hmac
-from functools import partial
 from typing import Final
 
 import msgspec
 import structlog
 import trio
+from msgspec.structs import replace
 
+from mys3d.auth.data_keys import agree_on_minio_secret
 from mys3d.auth.slow_hash import derive_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
@@ -51,7 +52,9 @@ def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> 
 
     `settings`: those of the cluster. None: this node does not know them yet.
     """
-    may_close = settings is None or (settings.has_minio_access and settings.root_access is RootAccess.ON)
+    if settings is not None and not settings.has_minio_access:
+        return False
+    may_close = settings is None or settings.root_access is RootAccess.ON
     if may_close and refuses_root(config.minio_restrictions.get(ROOT_ACCESS, "")):
         return True
     previous = _read_previous(config)
@@ -64,20 +67,20 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
     """Safe to repeat. Raises Rejected: the node must not start; Unavailable, OutcomeUnknown: try again."""
     path = config.data / PREVIOUS_NAME
     await ports.registry.barrier()
-    settings = queries.settings(ports.registry.view())
-    if not settings.has_minio_access:
-        await trio.to_thread.run_sync(partial(path.unlink, missing_ok=True))
-        return
     previous = await trio.to_thread.run_sync(_read_previous, config)
     present = _configured(config, previous or _Configured(ports.entropy.token(_SALT_BYTES), b"", "", b""))
-    refusals = variable_refusals(config.minio_restrictions)
+    # These two checks do not depend on `minio_access`, because the objects that were encrypted with the key stay.
     if previous is not None and previous.kms_secret not in (b"", present.kms_secret):
-        refusals.append(Message("minio_access.kms-secret-changed", path=path))
-    if refusals:
-        raise Rejected(Reason.INVALID_COMMAND, clauses(refusals))
-    # A node that joins or was restored has no previous start, but MinIO's variable has named the default key.
-    if previous is None and settings.default_kms_key and not config.minio_kms_secret and config.kms is None:
+        raise Rejected(Reason.INVALID_COMMAND, Message("minio_access.kms-secret-changed", path=path))
+    if not await agree_on_minio_secret(ports):
         log.warning("minio_kms_secret.missing", note=str(Message("minio_access.kms-secret-missing")))
+        present = replace(present, kms_secret=b"")  # so the next start may have the right one
+    if not queries.settings(ports.registry.view()).has_minio_access:
+        if previous is not None and not previous.kms_secret:
+            await trio.to_thread.run_sync(path.unlink)
+        return
+    if refusals := variable_refusals(config.minio_restrictions):
+        raise Rejected(Reason.INVALID_COMMAND, clauses(refusals))
     if previous is None or previous.root_key != present.root_key:
         await _follow_root_key(config, ports, vault, previous)
     is_new = previous is not None and previous.root_access != present.root_access

@@ -281,6 +281,7 @@ class ChangeSettings(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     minio_compatible: MinioCompatible | None = None
     minio_region: str | None = None
     minio_origins: str | None = None
+    minio_kms_fingerprint: str | None = None
 
     def fault(self) -> str:
         return next(filter(None, (fault_of(name, value) for name, value in _given(self).items())), "")

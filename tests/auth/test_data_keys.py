@@ -89,3 +89,15 @@ async def test_with_minio_access_the_ring_alone_opens_no_new_object(make_grid: M
     await ports.registry.propose(ChangeSettings(minio_access=MinioAccess.OFF))
     rewrapped = await data_keys.rewrap(ports, vault, sealing, RING)
     assert (await data_keys.open_key(without, vault, rewrapped)).etag(b"m") == key.etag(b"m")
+
+
+async def test_a_node_without_the_clusters_key_of_minio_encrypts_nothing(make_grid: MakeGrid) -> None:
+    without, vault = (await make_grid(1))[0].ports, Vault(bytes(32))
+    ports, other = (dataclasses.replace(without, minio_kms_secret=each * 32) for each in (b"1", b"2"))
+    await ports.registry.propose(ChangeSettings(minio_access=MinioAccess.ON))
+    await data_keys.new_key(ports, vault, RING)
+    for each in (without, other):
+        with pytest.raises(data_keys.KeyRefused, match="minio_kms_fingerprint="):
+            await data_keys.new_key(each, vault, RING)
+    await ports.registry.propose(ChangeSettings(minio_kms_fingerprint=""))
+    assert not data_keys.needs_minio_secret((await data_keys.new_key(without, vault, RING))[0])

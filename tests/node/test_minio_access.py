@@ -25,6 +25,7 @@ from tests.config.conftest import config_of
 from tests.node.test_bootstrap import PLAN, ports  # noqa: F401 # a fixture
 
 FIRST = ("the-root", "first-secret")
+ONE, OTHER = ({"MINIO_KMS_SECRET_KEY": f"key:{base64.b64encode(each * 32).decode()}"} for each in (b"1", b"2"))
 
 
 @dataclass(frozen=True)
@@ -40,7 +41,8 @@ class Cluster:
 
     async def start(self, node: str, key: tuple[str, str] | None = FIRST, **environ: str) -> tuple[str, str]:
         """Returns root's key afterwards."""
-        await follow_variables(self.config(node, key, **environ), self.ports, self.vault)
+        config = self.config(node, key, **environ)
+        await follow_variables(config, replace(self.ports, minio_kms_secret=config.minio_kms_secret), self.vault)
         root = queries.current_root_key(self.ports.registry.view())
         return root.access_key, self.vault.open(root.access_key, root.sealed_secret)
 
@@ -148,9 +150,8 @@ async def test_a_restriction_that_appears_later_refuses_the_start(cluster: Clust
 
 
 async def test_the_key_for_encryption_may_be_added_but_not_lost_by_mistake(cluster: Cluster) -> None:
-    one, other = ({"MINIO_KMS_SECRET_KEY": f"key:{base64.b64encode(each * 32).decode()}"} for each in (b"1", b"2"))
-    await cluster.start("n1", **one)
-    for environ in ({}, other):
+    await cluster.start("n1", **ONE)
+    for environ in ({}, OTHER):
         with pytest.raises(Rejected, match="Set it as it was"):
             await cluster.start("n1", **environ)
     (cluster.folder / "n1" / PREVIOUS_NAME).unlink()
@@ -164,9 +165,19 @@ async def test_a_joining_or_restored_node_without_the_key_for_encryption_warns(c
         return any(each["event"] == "minio_kms_secret.missing" for each in logs)
 
     assert not await warns("n3")
-    await cluster.ports.registry.propose(ChangeSettings(default_kms_key="key"))
-    assert await warns("n4")
-    assert not await warns("n5", MINIO_KMS_SECRET_KEY=f"key:{base64.b64encode(bytes(32)).decode()}")
+    assert not await warns("n4", **ONE)
+    assert [await warns("n5", **environ) for environ in ({}, OTHER, ONE)] == [True, True, False]
+
+
+async def test_the_key_for_encryption_is_still_needed_after_the_setting_is_switched_off(cluster: Cluster) -> None:
+    await cluster.start("n1", **ONE)
+    await cluster.ports.registry.propose(ChangeSettings(minio_access=MinioAccess.OFF))
+    await cluster.start("n1", **ONE)
+    assert not has_changes(
+        cluster.config("n1", ("other-root", "second-secret")), queries.settings(cluster.ports.registry.view())
+    )
+    with pytest.raises(Rejected, match="Set it as it was"):
+        await cluster.start("n1")
 
 
 async def test_a_damaged_note_names_the_way_on(cluster: Cluster) -> None:

@@ -107,10 +107,15 @@ def test_the_data_directory_alone_opens_no_encrypted_object(tmp_path: Path) -> N
     assert (refused.returncode != 0, "Set it as it was" in refused.stderr) == (True, True), refused.stderr
     assert "Traceback" not in refused.stderr
     (tmp_path / "data" / "minio-access.json").unlink()
+    root = {"MYS3D_ACCESS_KEY": ROOT[0], "MYS3D_SECRET_KEY": ROOT[1]}
     with start() as server:
         assert not server.reads(bucket, ROOT)
     with start(**KMS) as server:
         assert server.reads(bucket, ROOT)
+        saved = TODAY.run("backup", str(tmp_path / "backup"), "--data", str(tmp_path / "data"), **root)
+    restored = TODAY.run("restore", str(tmp_path / "backup"), "--data", str(tmp_path / "new"), "--yes", **root)
+    for each in (saved, restored):
+        assert (each.returncode, "MINIO_KMS_SECRET_KEY, which is in no backup" in each.stderr) == (0, True), each.stderr
 
 
 @pytest.mark.parametrize("release", [real.RELEASES[0], real.RELEASES[-1]])

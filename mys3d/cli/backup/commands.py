@@ -116,6 +116,8 @@ def backup(
         say_plan(
             plan.objects_count, plan.blobs_bytes, plan.new_bytes, Message("backup_progress.copy-to", target=target)
         )
+        if queries.settings(rows).minio_kms_fingerprint:
+            echo(str(Message("minio_access.kms-secret-in-no-backup")), err=True)
         if dry_run:
             removal = retention.foresee(place, rows, work.manifest(plan, _NO_SECRETS), keep) if keep else None
             gone = {} if removal is None else said_removal(removal, "to remove", place)

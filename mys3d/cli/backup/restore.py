@@ -38,6 +38,7 @@ from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.disks.local import LocalDisks
 from mys3d.filesystem import modes
 from mys3d.filesystem.durable import exists
+from mys3d.messages import Message
 from mys3d.messages.units import counted, span
 from mys3d.node import bootstrap
 from mys3d.node.identity import belongings
@@ -115,6 +116,8 @@ def restore(
     _advise_on_disks(config, work.settings.survive)
     if work.settings.erasure_coding is ErasureCoding.ON:
         echo(_CODED_LATER, err=True)
+    if work.settings.minio_kms_fingerprint:
+        echo(str(Message("minio_access.kms-secret-in-no-backup")), err=True)
     if manifest.region != config.region:
         echo(f"clients of that cluster sign for {manifest.region}: set s3.region, or MYS3D_REGION", err=True)
 

@@ -33,6 +33,7 @@ async def test_settings_are_shown_and_changed_one_by_one(make_grid: MakeGrid) ->
         "maintenance_window": "",
         "disk_tiering": "off",
         "minio_habits": "off", "minio_compatible": "off", "minio_region": "", "minio_origins": "*",
+        "minio_kms_fingerprint": "",
         "drop_leading_slash": "off",
         "minio_access": "off",
         "root_access": "on",
