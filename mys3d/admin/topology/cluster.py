@@ -12,6 +12,7 @@ from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.admin.topology.growth import joining_notes
 from mys3d.admin.topology.lock_rules import PLACING_SETTINGS
+from mys3d.admin.topology.minio_compatibility import share_compatibility
 from mys3d.admin.topology.survive import refuse_without_plan
 from mys3d.admin.topology.tiering import refuse_tiering_without_plan
 from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
@@ -75,6 +76,7 @@ async def new_token(
         member = replaceable(ports, request.replace)
         await refuse_if_reached(ports, member)
         replaces = member.id
+    await share_compatibility(ports)
     secret, expires_at = await create_token(ports, replaces=replaces)
     keys.check(queries.keyring(ports.registry.view()))
     notes = () if replaces else joining_notes(ports.registry.view())

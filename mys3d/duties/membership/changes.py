@@ -18,7 +18,6 @@ from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.membership.absences import Absences
 from mys3d.duties.membership.layouts import LayoutStep, Situation, gains, layout_step, nodes_of
-from mys3d.duties.membership.minio_compatibility import SharedCompatibility
 from mys3d.duties.membership.voting import (
     Electorate,
     HandOver,
@@ -200,7 +199,7 @@ class Membership:
         )
         self._homes: Final = Duty(ports, "homes", self._report, NEVER)
         self._absences: Final = Absences(ports)
-        self.duties: Final = (growth, self._homes, self._absences.duty, SharedCompatibility(ports).duty)
+        self.duties: Final = (growth, self._homes, self._absences.duty)
 
     def _rest_seconds(self) -> float:
         """A tick while members join or leave. A single node has no peers to watch, and a join wakes it."""
