@@ -27,11 +27,13 @@ from mys3d.config.settings import is_placeholder
 from mys3d.config.sources import DOTENV_NAME, TOML_NAME, read_sources, read_text
 from mys3d.config.variables import ENV_FILE, read_variables
 from mys3d.model.names import parse_bucket_name
+from mys3d.node.minio_access import PREVIOUS_NAME
 from mys3d.node.mirror_lists.finding import located
 from mys3d.node.ownership.survey import best_place
 
 _OF_THE_UNIT: Final = ("data", "state")
 _ROOT_KEY: Final = ("access_key", "secret_key")
+_KMS_SECRET: Final = "minio_kms_secret"
 _NOT_FROM_MINIO: Final = (*REMEMBERED, *_ROOT_KEY, "region")
 _HEAD: Final = "# The settings of the service mys3d. After a change: systemctl restart mys3d\n"
 
@@ -80,6 +82,8 @@ def settings_for(host: Host, started: Started, account: Account, pid: int | None
         minio = _Author(host.minio_file, host.minio_file.stat().st_uid)
         _add_minio(settings, _minio_config(host, minio), minio.file, started.last)
         named_in |= {name: [minio] for name in settings.from_minio}
+    if _KMS_SECRET in started.last.secrets and _KMS_SECRET not in settings.values and not is_of_service(host, started):
+        _do_without_kms_secret(settings, started)
     _make_readable(settings, host, account, named_in)
     settings.is_changed = settings.values != present or not has_file
     return settings
@@ -167,13 +171,25 @@ def _add_last_start(settings: Settings, last: LastStart, known: Mapping[str, Val
         if "secret_key" not in settings.values:
             settings.notes.append("root's key stays as it is: the cluster has it, and `mys3d env` prints it")
     settings.values |= values
-    if missing := [name for name in last.secrets if name != "secret_key" and name not in settings.values]:
-        variables = ", ".join(BY_NAME[name].variable for name in missing if name in BY_NAME)
-        hint = "run this command while the node is running, or with the same variables in its environment"
-        raise Failure(f"the node was started with {variables}, and no secret is ever noted", hint, Exit.CONFIG)
+    if missing := [name for name in last.secrets if name not in ("secret_key", _KMS_SECRET, *settings.values)]:
+        raise _secrets_are_gone(", ".join(BY_NAME[name].variable for name in missing if name in BY_NAME))
     if last.other_variables:
         names = ", ".join(last.other_variables)
         settings.notes.append(f"the node was started with {names}; if it needs them, add them: systemctl edit mys3d")
+
+
+def _secrets_are_gone(variables: str) -> Failure:
+    hint = "run this command while the node is running, or with the same variables in its environment"
+    return Failure(f"the node was started with {variables}, and no secret is ever noted", hint, Exit.CONFIG)
+
+
+def _do_without_kms_secret(settings: Settings, started: Started) -> None:
+    """Ends the command if the node has run with `minio_access`, because it then needs the key to start."""
+    if (best_place(started.data, started.state) / PREVIOUS_NAME).exists():
+        raise _secrets_are_gone("MINIO_KMS_SECRET_KEY")
+    settings.notes.append(
+        "the service does not get MINIO_KMS_SECRET_KEY; before `minio_access=on`, set kms.minio_secret"
+    )
 
 
 def _secrets_again(host: Host, note: _Author, last: LastStart, pid: int | None) -> dict[str, Value]:

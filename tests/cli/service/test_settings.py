@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from mys3d.cli.service import commands
+from mys3d.node.minio_access import PREVIOUS_NAME
 from tests.cli.service.test_owners import as_root
 
 ROOT_KEY = {"MYS3D_ACCESS_KEY": "admin", "MYS3D_SECRET_KEY": "a-secret-of-root"}
@@ -42,6 +43,15 @@ def test_a_secret_that_is_gone_is_asked_for_unless_it_is_the_root_key(host, star
     assert "root's key stays as it is" in install("--yes").stderr
     assert written(host)["kms.token"] == "a-secret-token"
     assert not {"s3.access_key", "s3.secret_key", "s3.bucket"} & written(host).keys()
+
+
+def test_minios_key_for_encryption_is_asked_for_only_after_a_start_with_minio_access(host, started, install) -> None:
+    config = started(MINIO_KMS_SECRET_KEY=f"key:{'A' * 43}=")
+    done = install("--dry-run")
+    assert (done.exit_code, "does not get MINIO_KMS_SECRET_KEY" in done.stderr) == (0, True)
+    (config.data / PREVIOUS_NAME).touch()
+    done = install("--yes")
+    assert (done.exit_code, "was started with MINIO_KMS_SECRET_KEY" in done.stderr, host.accounts) == (3, True, set())
 
 
 def test_minios_file_only_adds_what_the_node_lacks(host, started, install) -> None:
