@@ -161,6 +161,11 @@ class BucketSetup(msgspec.Struct, frozen=True):
     # "encryption", "cors", "tagging", "notification", "replication", "website", ...; "quota" is MinIO's JSON.
     documents: Mapping[str, bytes] = {}
     unreadable: Mapping[str, str] = {}  # by subresource: why it is unknown whether the bucket has this setting
+    is_marked_as_dropping: bool = False  # the source is a mys3d, and says that the bucket drops leading slashes
+
+    @property
+    def drops_leading_slash(self) -> bool:
+        return self.is_minio or self.is_marked_as_dropping
 
 
 class IamSetup(msgspec.Struct, frozen=True):

@@ -242,6 +242,7 @@ def _headers_of(services: Services, bucket: Bucket) -> list[tuple[bytes, bytes]]
         ("x-amz-bucket-location-name", configuration.location_name),
         ("x-mys3d-data-redundancy", configuration.data_redundancy),
         ("x-mys3d-bucket-type", configuration.bucket_type),
+        ("x-mys3d-drop-leading-slash", "on" if bucket.drops_leading_slash else ""),
     )
     headers = [header(REGION_HEADER, region_of(services, bucket))]
     return headers + [header(name, value) for name, value in optional if value]

@@ -111,7 +111,9 @@ class LiveStore:
                 await self.bucket_names()
             except Unusable:
                 self._created = {}  # the dates are not known then
-        return BucketSetup(name, (self._created or {}).get(name), self._maker is Maker.MINIO, documents, unreadable)
+        drops = self._maker is Maker.MYS3D and await _drops_leading_slash(requests)
+        created_at = (self._created or {}).get(name)
+        return BucketSetup(name, created_at, self._maker is Maker.MINIO, documents, unreadable, drops)
 
     async def iam(self) -> IamSetup | None:
         return await settings.iam_of(self._store, self._credentials) if self._maker is Maker.MINIO else None
@@ -175,6 +177,14 @@ class LiveStore:
             del self._buckets[next(iter(self._buckets))]
         self._buckets[name] = examined
         return examined
+
+
+async def _drops_leading_slash(requests: Requests) -> bool:
+    """Ask a mys3d about one of its buckets. Raises Unreadable, Unavailable."""
+    try:
+        return (await requests.send("HEAD")).headers.get("x-mys3d-drop-leading-slash") == "on"
+    except Refused:  # listing needs the same permission, and reports the refusal
+        return False
 
 
 async def _is_absent(requests: Requests, subresource: str) -> bool:

@@ -145,7 +145,7 @@ class _Run:
 
     def _create(self, item: Item) -> Message | None:
         draft = self._draft
-        drops = self._wanted.setup.is_minio and members.lowest_level(draft.rows) >= members.LEADING_SLASHES
+        drops = self._wanted.setup.drops_leading_slash and members.lowest_level(draft.rows) >= members.LEADING_SLASHES
         step = draft.step(
             item, CreateBucket(self._name, root_of(draft.rows), BucketConfiguration(), drops_leading_slash=drops)
         )
@@ -155,9 +155,9 @@ class _Run:
         return None
 
     def _drop_leading_slash(self, item: Item) -> None:
-        """Make an empty bucket that existed before the import read keys as MinIO does. Another one gets a note."""
+        """Make an empty bucket that existed before the import read keys as its source does. Another one gets a note."""
         draft, bucket = self._draft, self._bucket
-        if not self._wanted.setup.is_minio or bucket.drops_leading_slash:
+        if not self._wanted.setup.drops_leading_slash or bucket.drops_leading_slash:
             return
         may_switch = not self._is_shared and members.lowest_level(draft.rows) >= members.LEADING_SLASHES
         if not may_switch or draft.write(draft.step(item, SetLeadingSlash(bucket.id, drops=True))) is not None:

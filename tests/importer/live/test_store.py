@@ -4,6 +4,8 @@ import pytest
 
 import tests.importer.stores
 import tests.sites
+from mys3d.admin import calls
+from mys3d.admin.buckets import usage
 from mys3d.errors import Unavailable
 from mys3d.importer.source import Identified, Unreadable, Unusable
 from mys3d.ports import HttpAnswer
@@ -70,3 +72,10 @@ async def test_an_object_that_is_throttled_is_not_unreadable(store, autojump_clo
     store.instead = when("photos/a", refusal(503, "SlowDown"))
     with pytest.raises(Unavailable, match="SlowDown"):
         await source.details("photos", version)
+
+
+async def test_another_mys3d_tells_whether_a_bucket_drops_leading_slashes(store, autojump_clock):
+    source = await source_of(store, "mys3d")
+    assert not (await source.bucket("photos")).drops_leading_slash
+    await usage.set_leading_slash(store.client.services.ports, calls.SetLeadingSlash("photos", True))
+    assert (await source.bucket("photos")).drops_leading_slash

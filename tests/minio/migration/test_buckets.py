@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from msgspec.structs import replace
 
 from mys3d.admin.declared.differences import access_text
 from mys3d.minio.migration.buckets import Stage
@@ -284,6 +285,14 @@ def test_a_bucket_from_minio_drops_leading_slashes_if_nothing_is_in_the_way(
         world.machine.done(commands.PutPolicy("p", '{"Statement": {"Resource": "arn:aws:s3:::photos//a"}}'))
     world.prepare(photos(is_minio=is_minio))
     assert world.bucket.drops_leading_slash is (is_minio and before in ("nothing", "an empty bucket"))
+
+
+@pytest.mark.parametrize("exists", [False, True])
+def test_a_bucket_from_mys3d_drops_leading_slashes_if_it_did_there(world: World, exists: bool) -> None:
+    if exists:
+        world.machine.done(commands.CreateBucket(BucketName("photos"), ROOT, BucketConfiguration()))
+    world.prepare(replace(photos(is_minio=False), is_marked_as_dropping=True))
+    assert world.bucket.drops_leading_slash
 
 
 def test_a_later_pass_does_not_undo_the_choice_to_keep_leading_slashes(world: World) -> None:
