@@ -46,8 +46,12 @@ _READING: Final = frozenset(
 )
 # Some commands of these names take something away, and have no question of their own.
 _TAKING: Final = frozenset({"delete", "detach", "disable", "remove", "rotate"})
-# These delete data for good, so --yes confirms what they do, but not on which node.
-_DELETING: Final = frozenset({"delete", "delete-files", "empty", "lost", "prune"})
+# These can delete data, or let it expire, so --yes confirms what they do, but not on which node.
+_DELETING: Final = frozenset((
+    "bucket-empty", "clock-confirm", "confirm", "delete", "delete-files", "empty", "import", "import-confirm", "lost",
+    "prune", "reclaim", "recover", "release", "restore", "skip", "snapshot-delete", "snapshot-release",
+    "snapshot-restore", "target-skip", "trash-empty", "update",
+))  # fmt: skip
 _ANNOUNCED: Final = "mys3d.announced_node"  # in the context of a command
 
 _OPTIONS = (
@@ -198,7 +202,8 @@ def announce(node: Note, code: Exit) -> None:
     if not has_terminal():
         raise refusal
     name, yes = context.command.name, context.params.get("yes")
-    if not (name in _TAKING if yes is None else yes and name in _DELETING):
+    deletes = name in _DELETING or context.params.get("accept_data_loss")
+    if not (name in _TAKING if yes is None else yes and deletes):
         echo(f"mys3d: using {found}", err=True)
     elif not ask_yes(f"No directory was named. Use {found}?"):
         raise refusal

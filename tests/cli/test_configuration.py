@@ -92,6 +92,31 @@ def test_nothing_is_destroyed_on_a_found_node_without_a_question(
 
 
 @pytest.mark.usefixtures("terminal")
+@pytest.mark.parametrize(
+    "words",
+    [
+        "takeover update",
+        "takeover delete-files",
+        "import /old",
+        "import confirm",
+        "snapshot restore photos monday",
+        "snapshot release photos",
+        "clock confirm",
+        "target skip hook",
+        "disk remove /mnt/a --accept-data-loss",
+        "recover",
+        "admin trash-empty --bucket photos --until 1",
+        "admin snapshot-delete --bucket photos --name monday",
+    ],
+)
+def test_yes_does_not_choose_the_node_on_which_data_is_deleted(
+    mys3d: Any, tmp_path: Path, state: Path, words: str
+) -> None:
+    node = note_node(state, tmp_path / "n1")
+    assert f"if that one is meant, add --data {node}" in mys3d(*words.split(), "--yes", given="n\n").stderr
+
+
+@pytest.mark.usefixtures("terminal")
 @pytest.mark.parametrize("words", ["snapshot schedule backups --daily 14 --lock-daily 14d", "alerts remove"])
 def test_yes_adds_no_question(mys3d: Any, tmp_path: Path, state: Path, words: str) -> None:
     node = note_node(state, tmp_path / "n1")
