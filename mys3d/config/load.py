@@ -72,7 +72,7 @@ def load_config(
     variables = read_variables(sources.environ, sources.dotenv, sources.read_file)
     has_data = flags.get("data") is not None or "MYS3D_DATA" in variables.found
     has_vault = "MYS3D_KMS_URL" in variables.found or "kms.url" in toml.found
-    minio = read_minio(variables, sources.read_file, has_data=has_data, has_vault=has_vault)
+    minio = read_minio(variables, sources, has_data=has_data, has_vault=has_vault)
     found.problems += [*variables.problems, *minio.problems]
     found.notes += variables.notes
     found.warnings += [*variables.warnings, *minio.remarks]

@@ -15,7 +15,7 @@ from mys3d.config.cluster_settings import CLUSTER_SETTINGS, fault_of
 from mys3d.config.minio_access import ACCESS_VARIABLES, ROOT_ACCESS
 from mys3d.config.minio_server import Read, Reading, Texts, console_address, is_on, options, s3_address, volumes
 from mys3d.config.record import Problem, Webhook
-from mys3d.config.sources import DOTENV_NAME
+from mys3d.config.sources import DOTENV_NAME, Sources
 from mys3d.config.values import KEY_IN_BASE64, Reader, read_console_url, read_domains, read_origins, read_region
 from mys3d.config.variables import ENV_FILE, Variables
 from mys3d.messages import Message
@@ -38,6 +38,10 @@ def _as(setting: str) -> Read:
         return {setting: text}
 
     return read
+
+
+def _volumes(text: str, reading: Reading) -> Texts:
+    return volumes(text.split(), reading.locate_volumes)
 
 
 def _redirect(text: str, reading: Reading) -> Texts:
@@ -142,8 +146,8 @@ def _default_buckets(text: str, _: Reading) -> Texts:
 
 # Of two names for one setting the later wins.
 VARIABLES: Final[dict[str, Read]] = {
-    "MINIO_ENDPOINTS": lambda text, _: volumes(text.split()),
-    "MINIO_VOLUMES": lambda text, _: volumes(text.split()),
+    "MINIO_ENDPOINTS": _volumes,
+    "MINIO_VOLUMES": _volumes,
     "MINIO_OPTS": options,
     "MINIO_ACCESS_KEY": _as("access_key"),
     "MINIO_ROOT_USER": _as("access_key"),
@@ -205,12 +209,11 @@ class Found:
     restrictions: dict[str, str] = field(default_factory=dict)  # those of ACCESS_VARIABLES that are set
 
 
-def read_minio(variables: Variables, read_file: Callable[[Path], str], *, has_data: bool, has_vault: bool) -> Found:
-    """Read all names of MinIO. `read_file` raises OSError or UnicodeDecodeError. `has_data`: a flag or a variable of
-    ours names the data directory, so the directories for MinIO are not this node's. `has_vault`: `kms.url` is set, so
-    `kms.key` is the default key."""
-    found = Found()
-    reading = Reading(lambda path: _exists(path, read_file), found.remarks)
+def read_minio(variables: Variables, sources: Sources, *, has_data: bool, has_vault: bool) -> Found:
+    """Read all names of MinIO. `has_data`: a flag or a variable of ours names the data directory, so the directories
+    for MinIO are not this node's. `has_vault`: `kms.url` is set, so `kms.key` is the default key."""
+    found, read_file = Found(), sources.read_file
+    reading = Reading(lambda path: _exists(path, read_file), found.remarks, sources.locate_volumes)
     named = {name: text for name, text in variables.found.items() if name.startswith(_PREFIX) and name != ENV_FILE}
     if variables.found.get(ENV_FILE, ("", ""))[0] != DOTENV_NAME:
         _leave_to_clients(named, found)

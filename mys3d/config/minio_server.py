@@ -25,6 +25,7 @@ class Reading:
 
     has_file: Callable[[Path], bool] = lambda _: False
     remarks: list[str] = field(default_factory=list)
+    locate_volumes: Callable[[Sequence[str]], Sequence[str]] = list  # as in `Sources`
 
 
 Texts = dict[str, str]  # name of a setting -> text for its reader
@@ -44,9 +45,9 @@ def is_on(text: str) -> bool:
     return text.lower() in _ON
 
 
-def volumes(paths: Sequence[str]) -> Texts:
+def volumes(paths: Sequence[str], locate: Callable[[Sequence[str]], Sequence[str]] = list) -> Texts:
     """One path is the data directory. Of several the first is, and each has a directory for blobs."""
-    found = [path for pattern in paths for path in expanded(pattern)]
+    found = locate([path for pattern in paths for path in expanded(pattern)])
     if len(found) == 1:
         return {"data": found[0]}
     if len(found) > limits.volumes_named_max:
@@ -208,4 +209,4 @@ def options(text: str, reading: Reading) -> Texts:
     except getopt.GetoptError as error:
         raise ValueError(f"has arguments that `minio server` does not take: {error}") from error
     found = read_options(((_BY_FLAG[flag], value) for flag, value in pairs), reading)
-    return volumes(paths) | {name: value for name, (value, _) in found.items()}
+    return volumes(paths, reading.locate_volumes) | {name: value for name, (value, _) in found.items()}

@@ -6,8 +6,9 @@ Law: only this module of the package reads the machine; everything else is a fun
 import errno
 import os
 import socket
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -17,6 +18,7 @@ from mys3d.config.saved_text import decode, why_not_text
 
 TOML_NAME: Final = "cluster.toml"
 DATA_NAME: Final = "mys3d-data"
+MINIO_NAME: Final = ".minio.sys"  # in each directory that MinIO has used
 BESIDE_MINIO: Final = ".mys3d"  # the node's directory on a disk that MinIO uses too, as the manual names it
 TAKEOVER_NAME: Final = "takeover.json"  # in that directory, if the node has taken over the volume around it
 EMPTIED_NAME: Final = ".mys3d-deleted-files"  # in a volume of MinIO, once objects that a node has copied are deleted
@@ -48,6 +50,7 @@ class Sources:
     problems: tuple[Problem, ...] = ()
     read_file: Callable[[Path], str] = no_file  # for files that a variable names; raises OSError, UnicodeDecodeError
     data: Path = Path(DATA_NAME)  # the data directory when nothing names one
+    locate_volumes: Callable[[Sequence[str]], Sequence[str]] = list  # for the directories of `minio server`
 
 
 def read_sources(
@@ -71,7 +74,18 @@ def read_sources(
         problems=tuple(problems),
         read_file=lambda path: read_text(here / path),
         data=Path(os.environ.get("MYS3D_DEFAULT_DATA") or DATA_NAME),
+        locate_volumes=partial(volumes_in_image, here),
     )
+
+
+def volumes_in_image(here: Path, paths: Sequence[str]) -> Sequence[str]:
+    """Return what relative paths meant to MinIO, if its volume is there: its image starts in /, and ours in /data."""
+    if os.environ.get("MYS3D_DEFAULT_DATA") != str(here):
+        return paths
+    meant = [here.parent / path for path in paths]
+    has_node = any(os.path.isfile(here / path / IDENTITY_NAME) for path in paths)
+    has_volume = any(os.path.exists(each / name) for each in meant for name in (MINIO_NAME, BESIDE_MINIO, EMPTIED_NAME))
+    return list(map(str, meant)) if has_volume and not has_node else paths
 
 
 def read_text(path: Path) -> str:

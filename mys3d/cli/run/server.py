@@ -7,6 +7,7 @@ with `start`: the directory remembers its node, and one node is already a cluste
 import os
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -19,13 +20,13 @@ from mys3d.cli.nodes import IDENTITY_NAME
 from mys3d.cli.output import echo
 from mys3d.cli.profiles import refuse_profile
 from mys3d.cli.run.busy_ports import free_port, is_busy
-from mys3d.cli.run.start import MINIO_NAME, accept_option, join_here, run_here, run_temporary, source_of
+from mys3d.cli.run.start import accept_option, join_here, run_here, run_temporary, source_of
 from mys3d.cli.run.temporary import temporary_option
 from mys3d.cli.subcommands import refuse_bare_word
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import MinioHabits
 from mys3d.config.minio_server import ANY_PORT, OPTIONS, Option, Reading, in_gnu_style, read_options, volumes
-from mys3d.config.sources import BESIDE_MINIO, EMPTIED_NAME
+from mys3d.config.sources import BESIDE_MINIO, EMPTIED_NAME, MINIO_NAME, volumes_in_image
 from mys3d.model.names import parse_bucket_name
 from mys3d.node.identity import belongings
 from mys3d.node.ownership.local_nodes import is_noted
@@ -92,10 +93,10 @@ def server(
     """
     for path in paths:
         refuse_bare_word(path)
-    paths = tuple(map(_path_in_minios_image, paths))
     reading = Reading(lambda path: path.expanduser().is_file())
     try:
-        flags: dict[str, Any] = {name: (text, "PATHS") for name, text in volumes(paths).items()}
+        named = volumes(paths, partial(volumes_in_image, Path.cwd()))
+        flags: dict[str, Any] = {name: (text, "PATHS") for name, text in named.items()}
         flags |= read_options(_typed(given), reading)
     except ValueError as error:
         raise click.UsageError(str(error)) from error
@@ -126,15 +127,6 @@ def server(
         return
     is_new = new_cluster or _may_repeat_takeover(config, take_over_again)
     run_here(config, is_member=has_token, is_new=is_new, until_stdin_closes=until_stdin_closes, words=words)
-
-
-def _path_in_minios_image(path: str) -> str:
-    """Return what a relative path meant to MinIO, if its volume is there: its image starts in /, and ours in /data."""
-    here = os.environ.get("MYS3D_DEFAULT_DATA")
-    if os.path.isabs(path) or not here or here != os.getcwd() or os.path.exists(Path(path, IDENTITY_NAME)):
-        return path
-    meant = Path(here).parent / path
-    return str(meant) if any(os.path.exists(meant / name) for name in (MINIO_NAME, BESIDE_MINIO)) else path
 
 
 def _with_free_ports(flags: dict[str, Any]) -> NodeConfig:

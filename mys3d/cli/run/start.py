@@ -31,12 +31,10 @@ from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.saved_text import encoding_of
-from mys3d.config.sources import TAKEOVER_NAME
+from mys3d.config.sources import MINIO_NAME, TAKEOVER_NAME
 from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists
 from mys3d.node.mirror_lists.at_once import at_once
-
-MINIO_NAME: Final = ".minio.sys"  # in each directory that MinIO has used
 
 accept_option: Final = click.option(
     "--accept-data-loss",

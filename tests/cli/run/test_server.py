@@ -112,6 +112,7 @@ def test_a_directory_of_minio_that_cannot_be_taken_over_is_left_alone(mys3d: Any
     assert "mys3d import http://" in result.stderr
 
 
+@pytest.mark.parametrize("variable", ["", "MINIO_VOLUMES", "MINIO_OPTS"])
 @pytest.mark.parametrize(
     ("is_image", "files", "expected"),
     [
@@ -122,7 +123,14 @@ def test_a_directory_of_minio_that_cannot_be_taken_over_is_left_alone(mys3d: Any
     ],
 )
 def test_in_the_image_a_relative_path_finds_the_volume_that_minio_had(
-    mys3d: Any, started: list[NodeConfig], tmp_path: Path, monkeypatch: Any, is_image: bool, files: list, expected: str
+    mys3d: Any,
+    started: list[NodeConfig],
+    tmp_path: Path,
+    monkeypatch: Any,
+    is_image: bool,
+    files: list,
+    expected: str,
+    variable: str,
 ) -> None:
     (tmp_path / "data").mkdir()
     for name in files:
@@ -131,8 +139,21 @@ def test_in_the_image_a_relative_path_finds_the_volume_that_minio_had(
     monkeypatch.chdir(tmp_path / "data")
     if is_image:
         monkeypatch.setenv("MYS3D_DEFAULT_DATA", str(tmp_path / "data"))
-    assert mys3d("server", "./export").exit_code == 0
+    if variable:
+        monkeypatch.setenv(variable, "./export")
+    assert mys3d("server", *([] if variable else ["./export"])).exit_code == 0
     assert started[0].data == tmp_path / expected
+
+
+def test_in_the_image_a_relative_range_finds_the_drives_that_minio_had(
+    mys3d: Any, started: list[NodeConfig], tmp_path: Path, monkeypatch: Any
+) -> None:
+    for name in ("data", "disk1/.minio.sys", "disk2/.minio.sys"):
+        (tmp_path / name).mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "data")
+    monkeypatch.setenv("MYS3D_DEFAULT_DATA", str(tmp_path / "data"))
+    assert mys3d("server", "disk{1...2}").exit_code == 0
+    assert started[0].data == tmp_path / "disk1", "where the start is refused"
 
 
 def test_the_refusal_of_a_minio_volume_names_its_import(mys3d: Any, tmp_path: Path) -> None:
