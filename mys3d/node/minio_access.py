@@ -60,7 +60,10 @@ def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> 
     previous = _read_previous(config)
     if previous is None:
         return False
-    return previous != _configured(config, previous) or bool(variable_refusals(config.minio_restrictions))
+    present = _configured(config, previous)
+    if not previous.kms_secret:  # a key that is not the cluster's is never noted, so it would be new at every start
+        present = replace(present, kms_secret=b"")
+    return previous != present or bool(variable_refusals(config.minio_restrictions))
 
 
 async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> None:

@@ -169,6 +169,13 @@ async def test_a_joining_or_restored_node_without_the_key_for_encryption_warns(c
     assert [await warns("n5", **environ) for environ in ({}, OTHER, ONE)] == [True, True, False]
 
 
+async def test_a_key_for_encryption_that_is_not_the_clusters_does_not_hold_every_start(cluster: Cluster) -> None:
+    await cluster.start("n1", **ONE)
+    await cluster.start("n2", **OTHER)
+    assert not has_changes(cluster.config("n2", **OTHER))
+    assert has_changes(cluster.config("n1", **OTHER))
+
+
 async def test_the_key_for_encryption_is_still_needed_after_the_setting_is_switched_off(cluster: Cluster) -> None:
     await cluster.start("n1", **ONE)
     await cluster.ports.registry.propose(ChangeSettings(minio_access=MinioAccess.OFF))
