@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -24,6 +25,7 @@ from mys3d.importer.walk import first_of
 from mys3d.messages import Message
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.ports import Ports
+from mys3d.ports.asking import statuses
 from mys3d.remote.address import Address, Credentials
 
 log = structlog.get_logger("mys3d.importer")
@@ -32,13 +34,25 @@ OwnJob = Callable[[], Import | None]  # the job that this node has to run now
 
 
 async def open_source(ports: Ports, options: Options, address: Address, credentials: Credentials) -> Source:
+    # What is missing in a volume whose files we have deleted was not deleted by a client.
+    may_delete = not (options.keeps_deleted or options.only_compares)
     if options.node:
-        # What is missing in a volume whose files we have deleted was not deleted by a client.
-        is_emptied = await trio.to_thread.run_sync(os.path.lexists, Path(options.address, EMPTIED_NAME))
-        if is_emptied and not (options.keeps_deleted or options.only_compares):
+        if may_delete and await trio.to_thread.run_sync(os.path.lexists, Path(options.address, EMPTIED_NAME)):
             raise Unusable(Message("takeover.files-deleted", path=options.address))
         return await open_volume(ports, Path(options.address))
-    return await open_store(ports, address, credentials)
+    store = await open_store(ports, address, credentials)
+    if may_delete:
+        await _refuse_emptied(ports, store.identity)
+    return store
+
+
+async def _refuse_emptied(ports: Ports, identity: str) -> None:
+    """Raises Unusable if this is a MinIO that runs on a volume which a member has emptied."""
+    with suppress(Unavailable):  # a volume that cannot be read must not stop the import of another store
+        await ports.takeover().refresh()
+    for state in (ports.takeover().state, *(each.takeover for each in (await statuses(ports)).values())):
+        if state is not None and state.emptied_source == identity:
+            raise Unusable(Message("takeover.files-deleted", path=state.path))
 
 
 async def run_import(ports: Ports, services: Services, opener: OpenSource, progress: Progress, own_job: OwnJob) -> None:

@@ -193,3 +193,4 @@ class TakeoverState(msgspec.Struct, frozen=True):
     can_go_back: bool  # none of MinIO's files was deleted
     has_copied_files: bool  # there may be files of MinIO that can be deleted
     has_minio_run: bool  # since the node started
+    emptied_source: str = ""  # the identity of that MinIO, once some of its files may have been deleted

@@ -48,6 +48,9 @@ def checked(config: NodeConfig, *, until_stdin_closes: bool) -> NodeConfig:
         record = records.load(folder) if exists(config.data / IDENTITY_NAME) else None
         if record is None:
             _begin(config, until_stdin_closes)
+        elif record.stage is Stage.UPDATING and not exists(folder.parent / _FORMAT_FILE):
+            hint = f"restore it, or serve without it: mys3d takeover update --ignore {data_words(folder.parent)}"
+            raise Failure(f"the update needs {folder.parent / _FORMAT_FILE}, which is gone", hint, Exit.REFUSED)
         elif (activity := _activity(folder.parent, record)) not in ("", record.activity):
             if record.stage is Stage.COMPLETE and not exists(folder.parent / _FORMAT_FILE):  # it is being removed
                 records.save(folder, replace(record, activity=activity, deletion=Deletion.ENDED))

@@ -30,10 +30,12 @@ from mys3d.cli.suggestions import with_data
 from mys3d.config import NodeConfig
 from mys3d.config.sources import EMPTIED_NAME
 from mys3d.filesystem.durable import sync_folder
+from mys3d.importer.source import Unusable
 from mys3d.importer.takeover import record as records
 from mys3d.importer.takeover.deletion import Counts, Deleter
-from mys3d.importer.takeover.record import Deletion, Record, Stage
+from mys3d.importer.takeover.record import Contents, Deletion, Record, Stage
 from mys3d.importer.takeover.survey import Survey, changes
+from mys3d.importer.volume.activity import activity_of
 from mys3d.importer.volume.drive import recognise
 from mys3d.importer.volume.reader import Volume
 from mys3d.messages.units import counted, size
@@ -97,14 +99,14 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     if record.stage is Stage.IMPORTING:
         raise Failure("the takeover is not complete, and follows MinIO by itself", "start the node", Exit.REFUSED)
     with volume_failures():
-        activity, contents = trio.run(partial(survey_of_stopped, config, record.began_at, checks_access=not ignore))
+        activity, contents = _survey_for_update(config, record, ignore=ignore)
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
     if not found and record.stage is Stage.COMPLETE and not ignore:
         echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
         return
-    lines = ["changed in MinIO:", *change_lines(found)] if found else ["MinIO has no further changes"]
+    lines = ["changed in MinIO:", *change_lines(found)] if found else ["no further changes were found"]
     lines += _effects(contents.totals.left_out_keys, ignore=ignore, keeps_deleted=keeps_deleted)
     echo_result({"changes": list(map(str, found))}, as_json, *lines)
     if dry_run:
@@ -119,6 +121,17 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     with volume_failures():
         records.save(config.named_data, record)
     echo("now start the node" + ("" if ignore else ": it imports the changes, and then serves"), err=as_json)
+
+
+def _survey_for_update(config: NodeConfig, record: Record, *, ignore: bool) -> tuple[str, Contents]:
+    """--ignore needs nothing of the volume, and is the only way to start the node once that cannot be read."""
+    try:
+        return trio.run(partial(survey_of_stopped, config, record.began_at, checks_access=not ignore))
+    except Unusable as error:
+        if not ignore:
+            raise
+        echo(f"mys3d: warning: changes that MinIO may have made cannot be listed: {error}", err=True)
+        return activity_of(config.named_data.parent).digest, record.contents
 
 
 def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Iterator[str]:

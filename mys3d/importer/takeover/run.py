@@ -229,6 +229,7 @@ def _state_of(folder: Path) -> TakeoverState | None:
         can_go_back=bool(activity) and record.deletion is Deletion.NONE,
         has_copied_files=bool(activity) and record.deletion is not Deletion.ENDED,
         has_minio_run=activity not in ("", record.activity),
+        emptied_source="" if record.deletion is Deletion.NONE else record.contents.source,
     )
 
 

@@ -10,7 +10,7 @@ from botocore.exceptions import ClientError
 
 from tests.harness.disks import LoopDisk, NotHere
 from tests.importer.volume.sample import flip, unpack_sample
-from tests.takeovers import Server, backdate, bodies_in, files_of_minio
+from tests.takeovers import ROOT, Server, backdate, bodies_in, files_of_minio
 
 pytestmark = pytest.mark.slow
 
@@ -135,3 +135,31 @@ def test_an_update_waits_for_other_differences_than_own_changes_and_can_be_taken
     with server.serving() as s3:
         assert bodies_in(s3, "locked") == {"held": b"held"}
         assert json.loads(server.say("import", "status", "--json"))["paused_buckets"] == []
+
+
+def test_an_update_can_be_taken_back_after_minios_system_directory_was_removed(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving() as s3:
+        bodies = bodies_in(s3, "plain")
+    shutil.rmtree(server.volume / "plain/a")
+    server.say("takeover", "update", "--yes")
+    shutil.rmtree(server.volume / ".minio.sys")
+    assert "mys3d takeover update --ignore" in server.refusal()
+    assert server.run("takeover", "update", "--yes").returncode == 7
+    server.say("takeover", "update", "--ignore", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "plain") == bodies
+
+
+def test_an_import_from_a_minio_that_runs_on_the_emptied_volume_deletes_no_copy(tmp_path: Path) -> None:
+    server = Server(tmp_path / "data", AWS_ACCESS_KEY_ID=ROOT[0], AWS_SECRET_ACCESS_KEY=ROOT[1])
+    with server.minio() as minio:
+        minio.s3.create_bucket(Bucket="things")
+        minio.s3.put_object(Bucket="things", Key="only", Body=b"copy")
+    with server.serving() as s3:
+        server.say("takeover", "delete-files", "--yes")
+        with server.minio() as minio:
+            refused = server.run("import", minio.s3.meta.endpoint_url, "--yes")
+            assert bodies_in(s3, "things") == {"only": b"copy"}, refused.stdout
+            assert "would delete their copies too" in refused.stderr
+            server.say("import", minio.s3.meta.endpoint_url, "--keep-deleted", "--dry-run")
