@@ -9,3 +9,6 @@ kubernetes_answer_bytes_max: Final = 16 * MIB  # The size of the list of a relea
 # The poll interval: less than the pause of a pod before it stops, so that no stop goes unnoticed.
 kubernetes_poll_seconds: Final = 2.0
 kubernetes_zone_attempts: Final = 5  # Attempts to read the labels of a machine; then the node starts without them.
+kubernetes_exec_seconds: Final = 120.0  # The timeout of a command that the controller runs in a pod.
+kubernetes_retry_seconds: Final = 15.0  # How often the controller tries a step again while no pod changes.
+kubernetes_complaint_chars_max: Final = 8000  # How much of the error output of such a command is published.

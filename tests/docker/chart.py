@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import tempfile
 from pathlib import Path
@@ -33,3 +34,15 @@ def objects(*words: str, chart: Path = CHART, **values: Any) -> dict[tuple[str, 
     done = helm("template", "store", chart, *words, **values)
     assert done.returncode == 0, done.stderr
     return {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(done.stdout) if each}
+
+
+def parent_chart(folder: Path, *aliases: str, template: str = "") -> Path:
+    """The chart of an application, with ours as a subchart under each alias."""
+    parent = folder / "parent"
+    shutil.copytree(CHART, parent / "charts" / "mys3d")
+    needed = [{"name": "mys3d", "version": "*", "alias": each, "condition": f"{each}.enabled"} for each in aliases]
+    facts = {"apiVersion": "v2", "name": "parent", "version": "1.0.0", "dependencies": needed}
+    (parent / "Chart.yaml").write_text(yaml.safe_dump(facts))
+    (parent / "templates").mkdir()
+    (parent / "templates" / "application.yaml").write_text(template)
+    return parent

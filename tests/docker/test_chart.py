@@ -9,11 +9,11 @@ import pytest
 import yaml
 
 from mys3d import __version__, limits
-from mys3d.cli.kubernetes.rollout import REMOVED_EXIT_CODE
+from mys3d.cli.kubernetes.rollout import NO_TOKEN_EXIT_CODE
 from mys3d.config.settings import BY_VARIABLE, OTHER_VARIABLES
 from mys3d.node.identity.rejoining import REMOVED_NAME
 from mys3d.web.health import HEALTH_PATH
-from tests.docker.chart import CHART, VALUES, helm, objects
+from tests.docker.chart import CHART, VALUES, helm, objects, parent_chart
 
 ROOT = Path(__file__).resolve().parents[2]
 EVERYTHING: dict[str, Any] = {
@@ -132,7 +132,7 @@ def test_helm_has_no_complaint(values: dict[str, Any]) -> None:
 def test_a_removed_node_is_recognised_as_the_product_marks_it() -> None:
     script = node()["command"][-1]
     assert f"/data/{REMOVED_NAME} " in script
-    assert f"exit {REMOVED_EXIT_CODE}\n" in script
+    assert f"exit {NO_TOKEN_EXIT_CODE};" in script
 
 
 @pytest.mark.campaign
@@ -232,3 +232,18 @@ def test_an_old_kubernetes_gets_no_field_that_it_does_not_know() -> None:
     for name in ("nodeTaintsPolicy", "DoNotSchedule", "unhealthyPodEvictionPolicy", "ValidatingAdmissionPolicy"):
         assert name not in text
         assert name in str(objects())
+
+
+@pytest.mark.campaign
+def test_subcharts_keep_the_name_of_the_release_unless_they_are_given_another(tmp_path: Path) -> None:
+    parent = parent_chart(tmp_path, "old", "new", "third")
+    values = {"global": {"a": 1}, "new": {"nameOverride": "s3", "enabled": True}, "third": {"fullnameOverride": "cold"}}
+    found = objects(chart=parent, **values)
+    assert len(found) == 3 * len(objects()), "no name occurs twice"
+    sets = {name: each["spec"] for (kind, name), each in found.items() if kind == "StatefulSet"}
+    assert sets.keys() == {"store", "store-s3", "cold"}
+    assert sets["store"] == pods()
+    assert all(each["selector"]["matchLabels"]["app.kubernetes.io/instance"] == name for name, each in sets.items())
+    assert "store" not in str([each for (_, name), each in found.items() if "cold" in name])
+    assert "would both be called store" in helm("template", "store", parent).stderr
+    assert "at most 52 characters" in helm("template", "store", CHART, nameOverride="a" * 50).stderr

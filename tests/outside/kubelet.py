@@ -1,8 +1,9 @@
 """A stand-in for the kubelets of several machines, for their volume provisioner and for the cluster's DNS.
 
 It runs what the real scheduler has assigned: init containers, commands, readiness probes and preStop hooks, with the
-variables and volumes of the pod's specification. It restarts containers and reports their state to the real API server.
-It ignores resources, and startup and liveness probes. Volumes can follow their pod to any machine.
+variables and volumes of the pod's specification. It restarts containers, reports their state to the real API server,
+and serves `pods/exec`. It ignores resources, and startup and liveness probes. Volumes can follow their pod to any
+machine.
 """
 
 import base64
@@ -10,27 +11,31 @@ import itertools
 import os
 import re
 import signal
+import socket
 import ssl
 import subprocess
 import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from tests.outside.containers import Container, Image, Network
+from tests.outside import kubelet_exec
+from tests.outside.containers import GATEWAY, Container, Image, Network
 from tests.outside.kubernetes import ApiError, ControlPlane
 
 TICK_SECONDS: Final = 0.5
 RESTART_SECONDS: Final = 5.0  # the kubelet begins with ten
 HEARTBEAT_SECONDS: Final = 10.0
-_HOSTS_BYTES: Final = 4096  # the file is overwritten in place, so that no lookup finds it empty
+_HOSTS_BYTES: Final = 65536  # the file is overwritten in place, so that no lookup finds it empty
+_PORT: Final = 10250  # in the sandbox's own network
 _LEASES: Final = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 
@@ -63,9 +68,13 @@ class Kubelet:
     def add_machine(self, name: str, labels: Mapping[str, str]) -> None:
         room = {"cpu": "32", "memory": "64Gi", "pods": "110"}
         ready = {"type": "Ready", "status": "True", "lastHeartbeatTime": timestamp(), "lastTransitionTime": timestamp()}
+        reached = {
+            "addresses": [{"type": "InternalIP", "address": GATEWAY}],
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": _PORT}},
+        }
         node = {
             "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, **labels}},
-            "status": {"capacity": room, "allocatable": room, "conditions": [ready]},
+            "status": {"capacity": room, "allocatable": room, "conditions": [ready]} | reached,
         }
         self.plane.api("POST", "/api/v1/nodes", node)
         lease = {"holderIdentity": name, "renewTime": timestamp("microseconds")}
@@ -79,8 +88,9 @@ class Kubelet:
             except Exception as error:  # noqa: BLE001 # the test's thread raises it
                 self.errors.append(error)
 
-        self._threads.append(threading.Thread(target=guarded))
-        self._threads[-1].start()
+        thread = threading.Thread(target=guarded)
+        thread.start()
+        self._threads.append(thread)
 
     def run(self) -> None:
         beaten = 0.0
@@ -91,6 +101,22 @@ class Kubelet:
                     self.plane.api("PATCH", f"{_LEASES}/{name}", {"spec": {"renewTime": timestamp("microseconds")}})
             self._provision()
             self._synchronise(self.plane.api("GET", "/api/v1/pods")["items"])
+
+    def serve(self) -> None:
+        context = kubelet_exec.server_context(self.folder)
+
+        def answer(connection: socket.socket) -> None:
+            with suppress(OSError):  # the controller was stopped
+                kubelet_exec.answer(connection, context, self._execute)
+
+        with socket.create_server((GATEWAY, _PORT)) as listener:
+            listener.settimeout(TICK_SECONDS)
+            while not self.is_ending.is_set():
+                with suppress(TimeoutError):
+                    self.start_thread(partial(answer, listener.accept()[0]))
+
+    def _execute(self, pod: str, name: str, command: Sequence[str], stdin: str) -> subprocess.CompletedProcess[str]:
+        return self.pods[pod].execute(name, *command, stdin=stdin)
 
     def end(self) -> None:
         self.is_ending.set()
@@ -167,7 +193,8 @@ class RunningPod:
 
     def execute(self, container: str, *command: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         running = self._running
-        assert running is not None and running[0] == container, f"{container} does not run in {self.name}"
+        if running is None or running[0] != container or not running[1].has_started(running[2].pid):
+            raise LookupError(f"{container} does not run in {self.name}")
         return running[1].execute(running[2].pid, command, stdin)
 
     def run(self) -> None:
@@ -203,6 +230,8 @@ class RunningPod:
         process = container.start([_expanded(word, container.environment) for word in spec["command"]], self.log)
         self._running = (spec["name"], container, process)
         try:
+            while process.poll() is None and not container.has_started(process.pid):
+                time.sleep(0.05)
             self._report(status, {"running": {"startedAt": timestamp()}})
             self._watch(spec, process)
         finally:
@@ -230,14 +259,18 @@ class RunningPod:
             self.is_deleted.wait(TICK_SECONDS)
         if process.poll() is None and self.is_deleted.is_set():
             if hook := spec.get("lifecycle", {}).get("preStop"):
-                self.execute(spec["name"], *hook["exec"]["command"])
+                with suppress(LookupError):
+                    self.execute(spec["name"], *hook["exec"]["command"])
             process.terminate()
             with suppress(subprocess.TimeoutExpired):
                 process.wait(self.spec["terminationGracePeriodSeconds"])
 
     def _passes(self, spec: dict[str, Any], probe: dict[str, Any]) -> bool:
         if "exec" in probe:
-            return self.execute(spec["name"], *probe["exec"]["command"]).returncode == 0
+            try:
+                return self.execute(spec["name"], *probe["exec"]["command"]).returncode == 0
+            except LookupError:
+                return False
         request = probe["httpGet"]
         port = next(each["containerPort"] for each in spec["ports"] if each["name"] == request["port"])
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -348,6 +381,7 @@ def _expanded(text: str, environment: Mapping[str, str]) -> str:
 def running(plane: ControlPlane, folder: Path, images: Mapping[str, Image]) -> Iterator[Kubelet]:
     kubelet = Kubelet(plane, folder, images)
     kubelet.start_thread(kubelet.run)
+    kubelet.start_thread(kubelet.serve)
     try:
         yield kubelet
     finally:

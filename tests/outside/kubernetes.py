@@ -171,6 +171,7 @@ def _server_flags(plane: ControlPlane, address: str, port: int) -> list[str]:
         f"--cert-dir={plane.ca_file.parent}",
         "--endpoint-reconciler-type=none",  # it refuses to publish a loopback address
         "--service-cluster-ip-range=10.96.0.0/24",
+        "--kubelet-preferred-address-types=InternalIP",
         "--authorization-mode=RBAC",
         "--token-auth-file=tokens.csv",
         f"--service-account-issuer={plane.url}",

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -37,17 +38,30 @@ class Release:
         self.plane.kubectl("create", "secret", "generic", "root", *keys)
         self.plane.helm("install", NAME, chart, f"--set=rootKeySecret=root,environment.MYS3D_BUCKET={BUCKET}", *values)
         self.until(lambda: self.is_ready(0), "the first node is ready")
-        self.admit(1, 2)
+        if chart != CHART:
+            self.hand_tokens(1, 2)
+        self.until_joined(1, 2)
 
     def upgrade(self, *words: str, check: bool = True) -> Any:
         return self.plane.helm("upgrade", NAME, CHART, "--reuse-values", *words, check=check)
 
-    def admit(self, *numbers: int) -> None:
-        """Hand a token to each of these pods, as the notes of the chart say."""
+    def hand_tokens(self, *numbers: int) -> None:
+        """As the notes of earlier charts say."""
         for number in numbers:
             self.until(lambda n=number: self.waits_for_token(n), f"pod {number} waits for a token")
             token = self.mys3d("token")
             assert self.pod(number).execute("token", "sh", "-c", "cat > /tokens/token", stdin=token).returncode == 0
+
+    def approve(self, number: int) -> None:
+        """Run the command that the log of the pod names."""
+        asked = re.compile(r"`kubectl (.* annotate .*)`")
+        self.until(
+            lambda: self.waits_for_token(number) and asked.search(self.pod(number).log.read_text()),
+            f"pod {number} asks for an approval",
+        )
+        self.plane.kubectl(*asked.findall(self.pod(number).log.read_text())[-1].split())
+
+    def until_joined(self, *numbers: int) -> None:
         self.until(lambda: all(map(self.is_ready, numbers)), "the new nodes are ready")
         self.until_healthy()
 

@@ -19,6 +19,7 @@ from typing import Final
 import pytest
 
 from mys3d import __version__
+from mys3d.cli.kubernetes.admission import APPROVAL
 from mys3d.cli.kubernetes.commands import ZONE_LABEL
 from tests.campaigns.sandbox import sandbox
 from tests.clients.cache import conda
@@ -170,6 +171,7 @@ def test_broken_rollouts_are_rolled_back_and_all_pods_start_cold(tmp_path: Path)
         release.until(lambda: not release.plane.api("GET", "/api/v1/pods")["items"], "all pods are gone")
         left = release.plane.kubectl("get", "clusterroles,validatingadmissionpolicies,pvc", "-o", "name").stdout
         assert [name for name in left.split() if NAME in name and "claim" not in name] == []
+        release.plane.kubectl("get", f"configmap/{NAME}-cluster")
         assert left.count("persistentvolumeclaim/") == 6
 
 
@@ -199,7 +201,7 @@ def test_scaling_down_and_up_again(tmp_path: Path) -> None:
         release.install(QUICK)
         with release.writing():
             release.upgrade("--set=nodes=5")
-            release.admit(3, 4)
+            release.until_joined(3, 4)
             assert_located(release, zones)
             assert sorted(Counter(locations(release).values()).values()) == [1, 2, 2]
             release.until(lambda: "can lose 1 machine" in release.status()["sentence"], "a machine can be lost")
@@ -224,7 +226,9 @@ def test_scaling_down_and_up_again(tmp_path: Path) -> None:
             release.mys3d("remove", f"{NAME}-3")
             release.until_healthy()
             release.upgrade("--set=nodes=5")
-            release.admit(3, 4)
+            release.approve(3)
+            release.approve(4)
+            release.until_joined(3, 4)
         assert len(list(release.kubelet.folder.glob("volumes/*/registry/former"))) == 2, "both have rejoined"
         assert_located(release, zones)
         release.until_settled()
@@ -299,4 +303,15 @@ def test_secrets_volumes_and_a_lost_volume(tmp_path: Path) -> None:
         release.pod(0).execute("token", "sh", "-c", "touch /tokens/replace; cat > /tokens/token", stdin=token)
         release.until_settled()
         assert release.status()["cluster"]["id"] == cluster_id
+
+        # The same with an approval, which does not apply to the next loss.
+        for _ in range(2):
+            lost, before = release.pod(1), {node["id"] for node in release.status()["nodes"]}
+            release.plane.kubectl("delete", f"pvc/data-{NAME}-1", f"pvc/state-{NAME}-1", f"pod/{NAME}-1")
+            release.until(lambda old=lost: release.pod(1) is not old, "the pod is new")
+            release.until(lambda: "To replace that member" in release.published(), "the controller says what to do")
+            release.approve(1)
+            release.until_joined(1)
+            assert len({node["id"] for node in release.status()["nodes"]} - before) == 1
+            assert APPROVAL not in release.plane.kubectl("get", f"pod/{NAME}-1", "--output=json").stdout
         assert sorted(locations(release)) == [f"{NAME}-{number}" for number in range(3)]

@@ -2,6 +2,11 @@
 
 nodes: 3    # each holds copies: with three any one may fail, with one none
 
+# Objects are named RELEASE, or else RELEASE-nameOverride, or else fullnameOverride. Set one of them in a new subchart.
+# Never change them later: another name is another store, with other claims.
+nameOverride: ""
+fullnameOverride: ""
+
 image:
   repository: mys3d    # of your registry: docker build -f docker/Dockerfile -t REGISTRY/mys3d:VERSION .
   tag: ""              # empty: the version of the chart

@@ -8,9 +8,10 @@ Kubernetes, "Accessing the Kubernetes API from a Pod".
 import json
 import os
 import ssl
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
+from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 from typing import Any, Final
@@ -26,6 +27,13 @@ from mys3d.messages import Message
 from mys3d.messages.wire import from_either
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+
+Request = Callable[[str, str, object], Any]  # method, path and body. Raises Unavailable
+_APPLY: Final = "?fieldManager="
+
+
+class Missing(Unavailable):
+    """The API server has no such object."""
 
 
 class _Verdict(msgspec.Struct):
@@ -48,22 +56,44 @@ class ApiServer:
         return cls(host, int(port))
 
     def request(self, method: str, path: str, body: object = None) -> Any:
-        """Return the decoded answer. PATCH sends a JSON merge patch. Raises Unavailable."""
-        media_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        """Return the decoded answer. PATCH sends a JSON merge patch, unless the path is `applied`. Raises
+        Unavailable."""
+        patch_type = "application/apply-patch+yaml" if _APPLY in path else "application/merge-patch+json"
+        media_type = patch_type if method == "PATCH" else "application/json"
         try:
-            token = (self.account / "token").read_text().strip()
-            context = ssl.create_default_context(cafile=self.account / "ca.crt")
+            headers = {"authorization": self.authorization(), "content-type": media_type}
             connection = HTTPSConnection(
-                self.host, self.port, timeout=limits.kubernetes_request_seconds, context=context
+                self.host, self.port, timeout=limits.kubernetes_request_seconds, context=self.context()
             )
-            headers = {"authorization": f"Bearer {token}", "content-type": media_type}
             status, content = _exchange(connection, method, path, None if body is None else json.dumps(body), headers)
             answer = json.loads(content)
         except (OSError, HTTPException, ValueError) as error:
             raise Unavailable(f"{method} {path} at the API server failed: {error}") from error
         if status >= 300:
-            raise Unavailable(f"the API server answered {method} {path} with {status}: {answer.get('message', '')}")
+            kind = Missing if status == HTTPStatus.NOT_FOUND else Unavailable
+            raise kind(f"the API server answered {method} {path} with {status}: {answer.get('message', '')}")
         return answer
+
+    def authorization(self) -> str:
+        """Raises OSError."""
+        return f"Bearer {(self.account / 'token').read_text().strip()}"
+
+    def context(self) -> ssl.SSLContext:
+        """Raises OSError."""
+        return ssl.create_default_context(cafile=self.account / "ca.crt")
+
+
+def applied(path: str, manager: str, *, force: bool) -> str:
+    """The path for a server-side apply. Unlike POST it names the object, so a Role can limit what it creates."""
+    return f"{path}{_APPLY}{manager}&force={json.dumps(force)}"
+
+
+def get_if_exists(request: Request, path: str) -> Any:
+    """None: there is no such object. Raises Unavailable."""
+    try:
+        return request("GET", path, None)
+    except Missing:
+        return None
 
 
 def health_check(pod: Pod, name: str) -> Reasons | None:

@@ -6,6 +6,7 @@ Law: a node starts even if its zone cannot be read, and it then keeps the zone t
 import signal
 import sys
 import time
+from functools import partial
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -14,7 +15,6 @@ import click
 
 from mys3d import limits
 from mys3d.cli.kubernetes.api import ApiServer, health_check
-from mys3d.cli.kubernetes.controller import Controller
 from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
@@ -32,11 +32,17 @@ def kubernetes() -> None:
 @click.argument("name")
 @click.argument("ready_file", type=click.Path(path_type=Path))
 def rollout(namespace: str, name: str, ready_file: Path) -> None:
-    """Replace the outdated pods of a StatefulSet, each when it is safe.
+    """Let the pods of a StatefulSet join, and replace outdated ones, each when it is safe.
 
     READY_FILE is touched again and again while a pod may be evicted.
     """
-    controller = Controller(ApiServer.of_this_pod().request, health_check, namespace, name, ready_file)
+    from mys3d.cli.kubernetes.controller import Controller  # `zone` delays the start of each pod
+    from mys3d.cli.kubernetes.pod_exec import execute
+
+    server = ApiServer.of_this_pod()
+    controller = Controller(
+        server.request, partial(execute, server, namespace), health_check, namespace, name, ready_file
+    )
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))  # the first process of a container ignores it otherwise
     logged = ""
     while True:

@@ -5,23 +5,36 @@ budget, and is ready only while a node may be evicted; it deletes a pod only aft
 """
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlencode
 
-from mys3d.cli.kubernetes.rollout import HealthCheck, Pod, StatefulSet, Step, needed_count, next_step
+from mys3d.cli.kubernetes.admission import APPROVAL
+from mys3d.cli.kubernetes.api import Request
+from mys3d.cli.kubernetes.joining import Joining
+from mys3d.cli.kubernetes.pod_exec import Execute
+from mys3d.cli.kubernetes.rollout import (
+    NODE_CONTAINER,
+    WAITING_CONTAINER,
+    HealthCheck,
+    Pod,
+    StatefulSet,
+    Step,
+    needed_count,
+    next_step,
+)
 from mys3d.errors import Unavailable
-
-Request = Callable[[str, str, object], Any]  # method, path and body. Raises Unavailable
-_CONTAINER: Final = "node"
 
 
 class Controller:
     """Of one release. `ready_file` is touched at each pass while evictions are allowed, for the readiness probe."""
 
-    def __init__(self, request: Request, check: HealthCheck, namespace: str, name: str, ready_file: Path) -> None:
+    def __init__(
+        self, request: Request, execute: Execute, check: HealthCheck, namespace: str, name: str, ready_file: Path
+    ) -> None:
+        self._joining: Final = Joining(request, execute, namespace, name)
         self._request, self._check, self._name, self._ready_file = request, check, name, ready_file
         self._set_path: Final = f"/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"
         self._budget_path: Final = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/{name}"
@@ -55,8 +68,9 @@ class Controller:
                 unchanged = {"preconditions": {"resourceVersion": step.delete.resource_version}}
                 self._request("DELETE", f"{self._pods_path}/{step.delete.name}", unchanged)
         finally:  # a deletion that keeps failing must not keep the operator from scaling down
-            self._publish(nodes, step.state)
-        return step.state
+            state = "; ".join(filter(None, (step.state, self._joining.reconcile(nodes))))
+            self._publish(nodes, state)
+        return state
 
     def _publish(self, nodes: StatefulSet, state: str) -> None:
         """The chart refuses to scale below `needed`."""
@@ -96,8 +110,9 @@ def stateful_set_of(document: Mapping[str, Any], pods: list[Mapping[str, Any]], 
 
 def _pod_of(document: Mapping[str, Any], now: float) -> Pod:
     metadata, status = document["metadata"], document.get("status", {})
-    container = _entry(document["spec"]["containers"], "name", _CONTAINER)
-    process = _entry(status.get("containerStatuses", ()), "name", _CONTAINER)
+    container = _entry(document["spec"]["containers"], "name", NODE_CONTAINER)
+    process = _entry(status.get("containerStatuses", ()), "name", NODE_CONTAINER)
+    waiting = _entry(status.get("initContainerStatuses", ()), "name", WAITING_CONTAINER)
     ready, state = _entry(status.get("conditions", ()), "type", "Ready"), process.get("state", {})
     ended = state.get("terminated") or process.get("lastState", {}).get("terminated") or {}
     since = datetime.fromisoformat(ready["lastTransitionTime"]).timestamp() if ready.get("status") == "True" else None
@@ -112,6 +127,9 @@ def _pod_of(document: Mapping[str, Any], now: float) -> Pod:
         address=status.get("podIP", ""),
         port=_entry(container.get("ports", ()), "name", "s3").get("containerPort", 0),
         has_tls=container.get("readinessProbe", {}).get("httpGet", {}).get("scheme") == "HTTPS",
+        uid=metadata["uid"],
+        is_waiting="running" in waiting.get("state", {}),
+        is_approved=metadata.get("annotations", {}).get(APPROVAL) == "true",
     )
 
 

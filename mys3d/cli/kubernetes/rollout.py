@@ -13,7 +13,9 @@ from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
 
 Reasons = tuple[Message, ...]
-REMOVED_EXIT_CODE: Final = 99  # of the chart's node container, when its volume belongs to a removed member
+NODE_CONTAINER: Final = "node"
+WAITING_CONTAINER: Final = "token"  # the init container in which a pod without a member waits
+NO_TOKEN_EXIT_CODE: Final = 99  # of the node's container, when its volume has no member and it has no valid token
 _REDUNDANT_FROM: Final = 3  # nodes; with fewer, every restart interrupts requests
 
 # The health check `cluster` names these until a person acts. Whether they forbid a stop is for the check `stop` to say.
@@ -45,6 +47,9 @@ class Pod:
     address: str = ""  # empty: it has none yet
     port: int = 0
     has_tls: bool = False
+    uid: str = ""
+    is_waiting: bool = False  # in its init container, to found a cluster or to join it
+    is_approved: bool = False  # an operator lets it replace a member, or rejoin
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,8 +77,8 @@ def next_step(nodes: StatefulSet, check: HealthCheck) -> Step:
         return Step("waiting for Kubernetes to process the change")
     pods = [pod for _, pod in sorted(nodes.pods.items(), reverse=True) if not pod.is_terminating]
     for pod in pods:
-        if pod.exit_code == REMOVED_EXIT_CODE and not pod.is_running:
-            return Step(f"replacing {pod.name}, which was removed from the cluster and needs a token", pod)
+        if pod.exit_code == NO_TOKEN_EXIT_CODE and not pod.is_running:
+            return Step(f"replacing {pod.name}, which is not a member and needs a new token", pod)
     outdated = [pod for pod in pods if pod.revision != nodes.revision]
     if unready := _unready(nodes):
         return _while_unready(nodes, pods, unready)
@@ -101,8 +106,9 @@ def _while_unready(nodes: StatefulSet, pods: list[Pod], unready: list[int]) -> S
     """Replace only a pod that is down itself: that is how a rollback repairs it.
 
     A revision that has failed in one pod and works in none is not given to another: that one may come back by itself.
+    A pod that waits to join has not failed.
     """
-    updated = [pod for pod in pods if pod.revision == nodes.revision]
+    updated = [pod for pod in pods if pod.revision == nodes.revision and not pod.is_waiting]
     is_suspect = bool(updated) and all(pod.ready_seconds is None for pod in updated)
     for pod in pods:
         is_down = pod.ready_seconds is None and (not pod.is_running or len(unready) == 1)

@@ -31,7 +31,7 @@ _NAMES: Final = re.compile(
     | (credentials|charts|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
     | (refounding|rejoining|backup-tmp)(/.*)? | audit(/[\w.-]+)?
     | (alerts|conversion|disk-labels|filling|history|minio-access|mirrors|takeover)\.json(\.new)? | removed(\.new)?
-    | audit\.(new|moved|\d+)(/.*)? | not-restored\.jsonl | (blobs/)?mirror(/.*)?
+    | audit\.(new|moved|\d+)(/.*)? | not-restored\.jsonl | volume-id | (blobs/)?mirror(/.*)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(
         (GENERATION|stamp\.json)(\.new)? | former(\.new)?(/.*)? | kept-[0-9a-f]{{12}}(/.*)?

@@ -6,7 +6,8 @@ from mys3d.errors import Unavailable
 
 def pod(number, owner="set"):
     ready = {"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}
-    metadata = {"name": f"store-{number}", "resourceVersion": "7", "labels": {"controller-revision-hash": "first"}}
+    labels = {"controller-revision-hash": "first"}
+    metadata = {"name": f"store-{number}", "uid": str(number), "resourceVersion": "7", "labels": labels}
     return {
         "metadata": metadata | {"ownerReferences": [{"uid": owner}]},
         "spec": {"containers": [{"name": "node"}]},
@@ -36,7 +37,7 @@ class Documents:
 
 def test_a_pod_is_deleted_only_after_evictions_have_been_shut_out(tmp_path):
     documents, ready = Documents(), tmp_path / "ready"
-    controller = Controller(documents.request, lambda *_: (), "apps", "store", ready)
+    controller = Controller(documents.request, None, lambda *_: (), "apps", "store", ready)
     assert controller.reconcile() == "all pods are up to date"
     assert ready.exists()
     documents.status["updateRevision"] = "second"
@@ -51,7 +52,7 @@ def test_a_pod_is_deleted_only_after_evictions_have_been_shut_out(tmp_path):
 
 def test_without_the_api_server_no_eviction_is_allowed(tmp_path):
     documents, ready = Documents(), tmp_path / "ready"
-    controller = Controller(documents.request, lambda *_: (), "apps", "store", ready)
+    controller = Controller(documents.request, None, lambda *_: (), "apps", "store", ready)
     controller.reconcile()
     documents.is_down = True
     assert controller.reconcile() == "waiting, because the API server is down"

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from mys3d.cli.kubernetes.rollout import REMOVED_EXIT_CODE, Pod, StatefulSet, needed_count, next_step
+from mys3d.cli.kubernetes.rollout import NO_TOKEN_EXIT_CODE, Pod, StatefulSet, needed_count, next_step
 from mys3d.health.troubles import Trouble
 
 STATES = {
@@ -15,7 +15,8 @@ STATES = {
     "d": Pod("", "old"),  # down
     "b": Pod("", "new"),  # broken
     "t": Pod("", "old", ready_seconds=60, is_running=True, is_terminating=True),
-    "r": Pod("", "new", exit_code=REMOVED_EXIT_CODE),
+    "r": Pod("", "new", exit_code=NO_TOKEN_EXIT_CODE),
+    "w": Pod("", "new", is_waiting=True),
 }
 
 
@@ -46,7 +47,7 @@ def deleted(stateful_set, check):
     ("states", "number"),
     [
         ("ooo", 2), ("oon", 1), ("onn", 0), ("oof", None), ("oob", None), ("boo", None), ("oo-", None), ("oot", None),
-        ("boooo", None), ("doo", 0), ("soo", 0), ("sso", None), ("dob", None), ("bnd", 2), ("nnr", 2),
+        ("boooo", None), ("doo", 0), ("soo", 0), ("sso", None), ("dob", None), ("bnd", 2), ("nnr", 2), ("ddw", 1),
     ],
 )  # fmt: skip
 def test_a_serving_pod_is_replaced_only_while_all_others_serve(states, number):

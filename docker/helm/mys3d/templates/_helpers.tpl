@@ -16,17 +16,26 @@ read values.yaml.
 {{- if kindIs "string" . }}{{ . }}{{ else if not (kindIs "invalid" .) }}{{ toJson . }}{{ end -}}
 {{- end -}}
 
+{{/*
+The name of the StatefulSet, with which all other names begin. A subchart has the release of its parent, but gets no other
+name by itself: an existing release would lose its claims.
+*/}}
+{{- define "mys3d.name" -}}
+{{- $suffixed := ternary .Release.Name (printf "%s-%s" .Release.Name .Values.nameOverride) (empty .Values.nameOverride) -}}
+{{- .Values.fullnameOverride | default $suffixed -}}
+{{- end -}}
+
 {{- define "mys3d.labels" -}}
-{app.kubernetes.io/name: mys3d, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+{app.kubernetes.io/name: mys3d, app.kubernetes.io/instance: {{ include "mys3d.name" . | quote }}}
 {{- end -}}
 
 {{- define "mys3d.controllerLabels" -}}
-{app.kubernetes.io/name: mys3d-rollout, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+{app.kubernetes.io/name: mys3d-rollout, app.kubernetes.io/instance: {{ include "mys3d.name" . | quote }}}
 {{- end -}}
 
 {{/* Of objects that do not belong to a namespace. A namespace has no dot in its name, so two releases never collide. */}}
 {{- define "mys3d.clusterWideName" -}}
-mys3d.{{ .Release.Namespace }}.{{ .Release.Name }}
+mys3d.{{ .Release.Namespace }}.{{ include "mys3d.name" . }}
 {{- end -}}
 
 {{- define "mys3d.tag" -}}
@@ -89,7 +98,7 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{- $spread := (.Values.spread).machines | default "auto" -}}
 {{- if eq $spread "auto" -}}
 {{- $spread = ternary "required" "preferred" (and .Release.IsInstall (semverCompare ">=1.26.0-0" .Capabilities.KubeVersion.Version)) -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "mys3d.name" .) -}}
 {{- range dig "spec" "template" "spec" "topologySpreadConstraints" list $running -}}
 {{- if and (eq .topologyKey "kubernetes.io/hostname") (eq .whenUnsatisfiable "DoNotSchedule") }}{{ $spread = "required" }}{{ end -}}
 {{- end -}}
@@ -99,6 +108,15 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 
 {{/* Refuses an upgrade that would do harm, before anything is changed. */}}
 {{- define "mys3d.refusals" -}}
+{{- $name := include "mys3d.name" . -}}
+{{- if and (ne $name .Release.Name) (gt (len $name) 52) -}}
+{{- fail (printf "the name of a StatefulSet has at most 52 characters, and %s has %d: set a shorter fullnameOverride" $name (len $name)) -}}
+{{- end -}}
+{{- /* .Release is the only dictionary that all subcharts share. */ -}}
+{{- with get .Release (printf "mys3d/%s" $name) -}}
+{{- fail (printf "the subcharts %s and %s would both be called %s: give the new one a nameOverride" . $.Chart.Name $name) -}}
+{{- end -}}
+{{- $_ := set .Release (printf "mys3d/%s" $name) .Chart.Name -}}
 {{- $tag := include "mys3d.tag" . -}}
 {{- $own := semver .Chart.AppVersion -}}
 {{- $isVersion := regexMatch "^v?(0|[1-9][0-9]{0,8})(\\.(0|[1-9][0-9]{0,8})){1,2}$" $tag -}}
@@ -106,17 +124,17 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{- fail (printf "this chart needs an image of its own release, and image.tag is %s: add --set image.tag=%s" $tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- $nodes := int .Values.nodes -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $running := dig "spec" "replicas" 0 $set | int -}}
-{{- $needed := dig "data" "needed" $running (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-rollout" .Release.Name)) | int -}}
+{{- $needed := dig "data" "needed" $running (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-rollout" $name)) | int -}}
 {{- if and (gt $nodes 0) (lt $nodes $running) (lt $nodes $needed) -}}
-{{- $pod := printf "%s-%d" .Release.Name (sub (min $needed $running) 1) -}}
+{{- $pod := printf "%s-%d" $name (sub (min $needed $running) 1) -}}
 {{- fail (printf "nodes=%d would take away %s, which is not known to be empty. Run `kubectl -n %s exec %s -c node -- mys3d leave --yes`, and try again when `mys3d status` no longer shows it. For a pod that is down, or a release with the chart of 0.2, see docs/deploy/kubernetes.md" $nodes $pod .Release.Namespace $pod) -}}
 {{- end -}}
 {{- /* Server-side apply, which Helm 4 uses, cannot remove the defaults that Kubernetes has added for RollingUpdate. */ -}}
 {{- range dig "metadata" "managedFields" list $set -}}
 {{- if and (eq .operation "Apply") $set.spec.updateStrategy.rollingUpdate -}}
-{{- fail (printf `the update strategy has to be changed first, which restarts nothing: kubectl -n %s patch statefulset %s -p '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'` $.Release.Namespace $.Release.Name) -}}
+{{- fail (printf `the update strategy has to be changed first, which restarts nothing: kubectl -n %s patch statefulset %s -p '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'` $.Release.Namespace $name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -1,5 +1,6 @@
 {{- include "mys3d.refusals" . -}}
 {{- $values := include "mys3d.values" . | fromJson -}}
+{{- $name := include "mys3d.name" . -}}
 {{- $scheme := ternary "HTTPS" "HTTP" (not (empty $values.tlsSecret)) -}}
 
 {{- define "mys3d.nodeContainer" -}}
@@ -13,7 +14,7 @@ env:
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
   - name: KUBERNETES_NODE
     valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-  {{- $own := dict "MYS3D_LOG_FORMAT" "json" "MYS3D_ADVERTISE" (printf "$(POD).%s-nodes.%s.svc" .Release.Name .Release.Namespace) }}
+  {{- $own := dict "MYS3D_LOG_FORMAT" "json" "MYS3D_ADVERTISE" (printf "$(POD).%s-nodes.%s.svc" (include "mys3d.name" .) .Release.Namespace) }}
   {{- if .Values.tlsSecret }}
   {{- $own = merge $own (dict "MYS3D_CERTIFICATE" "/tls/tls.crt" "MYS3D_CERTIFICATE_KEY" "/tls/tls.key") }}
   {{- end }}
@@ -63,11 +64,11 @@ volumeMounts:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ include "mys3d.labels" . }}
 spec:
   replicas: {{ int $values.nodes }}
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel    # no node is ready before most of them run
   # Kubernetes would stop a pod while another is down, so the controller of rollout.yaml deletes them.
   updateStrategy: {type: OnDelete, rollingUpdate: null}
@@ -80,7 +81,7 @@ spec:
       annotations: {kubectl.kubernetes.io/default-container: node}
     spec:
       {{- include "mys3d.pod" . | nindent 6 }}
-      serviceAccountName: {{ .Release.Name }}-node
+      serviceAccountName: {{ $name }}-node
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 60
       topologySpreadConstraints:
@@ -116,8 +117,7 @@ spec:
             {{- if $values.zoneLabel }}
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             {{- end }}
-        # Only the first node begins a cluster, and only once: /state remembers it. Otherwise a node that is new, or was
-        # removed, waits for a token.
+        # A pod without a member waits here, until the controller lets it found the cluster, or someone gives it a token.
         - name: token
           command:
             - sh
@@ -127,27 +127,37 @@ spec:
                 touch /tokens/rejoin
               elif [ -e /data/identity ]; then
                 exit 0
-              elif [ "${POD##*-}" = 0 ] && [ -z "$(ls /state/*.json 2> /dev/null)" ]; then
-                exit 0
               fi
-              echo "$POD waits for a token of a node that runs: docs/deploy/kubernetes.md"
+              echo "$POD waits for a token. If no reason follows, see the log of deployment/${POD%-*}-rollout"
               trap 'exit 1' TERM
-              until [ -s /tokens/token ]; do sleep 1; done
+              until [ -s /tokens/token ] || [ -s /tokens/found ]; do
+                if [ -e /tokens/reason ]; then mv /tokens/reason /tokens/told; cat /tokens/told; fi
+                sleep 1
+              done
           {{- include "mys3d.nodeContainer" . | nindent 10 }}
       containers:
         - name: node
-          # At exit code 99 the controller replaces the pod, so that its init container waits for a token.
+          # At exit code 99 the controller replaces the pod, so that its init container waits again. A token has three
+          # attempts, and the permission to found a cluster is valid for one volume.
           command:
             - sh
             - -euc
             - |
-              if [ -e /data/removed ] && ! rm /tokens/rejoin 2> /dev/null; then
-                echo "$POD was removed from its cluster, and needs a new token: docs/deploy/kubernetes.md"
-                exit 99
+              give_up() { echo "$POD $1, and needs a new token: docs/deploy/kubernetes.md"; exit 99; }
+              if [ -e /data/removed ]; then
+                rm /tokens/rejoin 2> /dev/null || give_up "was removed from its cluster"
+              elif [ ! -e /data/identity ] && [ -e /tokens/token ]; then
+                echo >> /tokens/attempts
+                [ "$(wc -l < /tokens/attempts)" -le 3 ] || give_up "could not join"
+              elif [ ! -e /data/identity ]; then
+                [ -s /tokens/found ] && [ "$(cat /tokens/found)" = "$(cat /data/volume-id)" ] || give_up "has lost its data"
               fi
               if [ -z "${MYS3D_ZONE:-}" ] && [ -s /tokens/zone ]; then export MYS3D_ZONE="$(cat /tokens/zone)"; fi
               if [ -e /data/identity ] || [ -e /tokens/token ]; then export MYS3D_TOKEN_FILE=/tokens/token; fi
-              if [ -e /tokens/replace ] && [ ! -e /data/identity ]; then exec mys3d-entrypoint start --replace "$POD"; fi
+              if [ -e /tokens/replace ] && [ ! -e /data/identity ]; then
+                member=$(cat /tokens/replace)
+                exec mys3d-entrypoint start --replace "${member:-$POD}"
+              fi
               exec mys3d-entrypoint start
           ports:
             - {name: s3, containerPort: 9000}
@@ -210,7 +220,7 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ .Release.Name }}-node
+  name: {{ $name }}-node
   labels: {{ include "mys3d.labels" . }}
 automountServiceAccountToken: false
 {{- if $values.zoneLabel }}
@@ -231,5 +241,5 @@ metadata:
   labels: {{ include "mys3d.labels" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "mys3d.clusterWideName" . }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ .Release.Name }}-node, namespace: {{ .Release.Namespace | quote }}}
+  - {kind: ServiceAccount, name: {{ $name }}-node, namespace: {{ .Release.Namespace | quote }}}
 {{- end }}

@@ -1,6 +1,8 @@
 {{- $values := include "mys3d.values" . | fromJson -}}
-{{- $name := printf "%s-rollout" .Release.Name -}}
-# Replaces outdated pods, each when it is safe. Its pod is ready while all are up to date and one could be stopped.
+{{- $set := include "mys3d.name" . -}}
+{{- $name := printf "%s-rollout" $set -}}
+# Lets new pods join, and replaces outdated ones, each when it is safe. Its pod is ready while all are up to date and one
+# could be stopped.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -24,7 +26,7 @@ spec:
       containers:
         - name: controller
           {{- include "mys3d.container" . | nindent 10 }}
-          command: [mys3d, kubernetes, rollout, {{ .Release.Namespace | quote }}, {{ .Release.Name | quote }}, /tmp/ready]
+          command: [mys3d, kubernetes, rollout, {{ .Release.Namespace | quote }}, {{ quote $set }}, /tmp/ready]
           readinessProbe:
             exec: {command: [sh, -c, 'test -n "$(find /tmp/ready -newermt "8 seconds ago")"']}
             periodSeconds: 2
@@ -42,7 +44,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $set }}
   labels: {{ include "mys3d.labels" . }}
 spec:
   maxUnavailable: 1
@@ -52,7 +54,7 @@ spec:
   selector:
     matchExpressions:
       - {key: app.kubernetes.io/name, operator: In, values: [mys3d, mys3d-rollout]}
-      - {key: app.kubernetes.io/instance, operator: In, values: [{{ .Release.Name | quote }}]}
+      - {key: app.kubernetes.io/instance, operator: In, values: [{{ quote $set }}]}
 ---
 # The controller writes here what it waits for (`state`), and how many pods hold data or votes (`needed`).
 apiVersion: v1
@@ -73,17 +75,19 @@ metadata:
   name: {{ $name }}
   labels: {{ include "mys3d.controllerLabels" . }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ .Release.Name | quote }}], verbs: [get]}
-  - {apiGroups: [policy], resources: [poddisruptionbudgets], resourceNames: [{{ .Release.Name | quote }}], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $set }}], verbs: [get]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], resourceNames: [{{ quote $set }}], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}], verbs: [get, patch]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [delete]
-    resourceNames:    # more than there are: a rollback to fewer nodes changes this list even if it is refused
-      {{- range until (max 32 (int $values.nodes) | int) }}
-      - {{ $.Release.Name }}-{{ . }}
-      {{- end }}
+  # The marker, which is no part of the release and outlives it. With server-side apply, `create` applies to one name.
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $set }}-cluster], verbs: [get, create, patch]}
+  - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list]}
+  {{- /* More than there are: a rollback to fewer nodes changes this list even if it is refused. */}}
+  {{- $pods := list }}
+  {{- range until (max 32 (int $values.nodes) | int) }}
+  {{- $pods = append $pods (printf "%s-%d" $set .) }}
+  {{- end }}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [delete, patch]}
+  - {apiGroups: [""], resources: [pods/exec], resourceNames: {{ toJson $pods }}, verbs: [get, create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -111,7 +115,7 @@ spec:
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [statefulsets, statefulsets/scale]
-        resourceNames: [{{ .Release.Name | quote }}]
+        resourceNames: [{{ quote $set }}]
   variables:
     - {name: wanted, expression: "has(object.spec.replicas) ? object.spec.replicas : 0"}
     - {name: running, expression: "has(oldObject.spec.replicas) ? oldObject.spec.replicas : 0"}

@@ -1,8 +1,9 @@
+{{- $name := include "mys3d.name" . -}}
 # For clients: any node that is ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ include "mys3d.labels" . }}
 spec:
   type: {{ .Values.service.type }}
@@ -14,7 +15,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ $name }}-nodes
   labels: {{ include "mys3d.labels" . }}
 spec:
   clusterIP: None
