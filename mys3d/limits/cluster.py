@@ -266,4 +266,4 @@ departure_silence_seconds: Final = 60.0  # How long that command retries while n
 service_wait_seconds: Final = 120.0  # The timeout for a node to stop or to serve, and for each program that is run.
 service_poll_seconds: Final = 0.5  # The poll interval while it waits for that.
 service_log_lines: Final = 15  # The lines of the log that are shown when the service does not start.
-configured_root_keys_max: Final = 32  # The configured keys of root that a cluster with `minio_access` remembers.
+configured_root_keys_max: Final = 32  # The keys of root that a cluster with `minio_access` remembers.

@@ -33,7 +33,7 @@ class Credential(msgspec.Struct, frozen=True, array_like=True):
     title: str = ""  # what its user calls it
     description: str = ""
     stands_for: str = ""  # of a later key of root: root's first access key
-    configured_digests: tuple[bytes, ...] = ()  # of root's first key: the configured keys that root has had
+    configured_digests: tuple[bytes, ...] = ()  # of root's first key: the keys that root has had
 
     @property
     def root_id(self) -> UserId:

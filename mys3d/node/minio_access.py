@@ -17,7 +17,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d.auth.data_keys import agree_on_minio_secret
-from mys3d.auth.slow_hash import derive_key
+from mys3d.auth.root_history import command_to_record, digest_of_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import ClusterSettings, RootAccess
@@ -25,7 +25,6 @@ from mys3d.config.minio_access import ROOT_ACCESS, refuses_root, variable_refusa
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message, clauses
-from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -33,7 +32,6 @@ from mys3d.registry.commands import ChangeSettings, ReplaceRootKey
 
 PREVIOUS_NAME: Final = "minio-access.json"
 _SALT_BYTES: Final = 16
-_DIGEST_BYTES: Final = 16
 
 log = structlog.get_logger("mys3d.node")
 
@@ -99,7 +97,7 @@ async def _follow_root_key(config: NodeConfig, ports: Ports, vault: Vault, previ
         return
     name = AccessKey(config.access_key)
     secrets = vault.accepted(former.access_key, former.sealed_secret, ports.clock.now())
-    digest = await trio.to_thread.run_sync(_shared_digest, first, name, config.secret_key)
+    digest = await digest_of_key(first, name, config.secret_key)
     is_known = digest in first.configured_digests
     if (former.access_key, *secrets) == (name, config.secret_key):
         if not is_known:  # the cluster was created with it
@@ -111,17 +109,13 @@ async def _follow_root_key(config: NodeConfig, ports: Ports, vault: Vault, previ
     if is_known and previous.root_key != _root_digest(previous.salt, former.access_key, present):
         log.warning("root_key.outdated", access_key=name, note=str(Message("minio_access.root-key-outdated")))
         return
+    if (record := await command_to_record(ports, vault, former)) is not None:
+        await _propose(ports, record)
     sealed = vault.seal(name, config.secret_key, ports.entropy.token(NONCE_BYTES))
     await _propose(ports, ReplaceRootKey(former.access_key, name, sealed, vault.generation, digest))
     log.warning("root_key.replaced", access_key=name, note=str(Message("minio_access.root-key-replaced")))
     if name != former.access_key:
         log.warning("root_key.renamed", former=former.access_key, note=str(Message("minio_access.root-key-renamed")))
-
-
-def _shared_digest(first: Credential, access_key: str, secret: str) -> bytes:
-    """Blocks. The hash is slow because backups contain it, and root's secret opens them."""
-    salt = f"{first.created_at} {access_key}".encode()
-    return derive_key(secret, salt)[:_DIGEST_BYTES]
 
 
 def _root_digest(salt: bytes, access_key: str | None, secret: str) -> bytes:

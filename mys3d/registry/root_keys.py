@@ -53,7 +53,7 @@ class ReplaceRootKey(msgspec.Struct, frozen=True, array_like=True, tag="rootkey"
     access_key: AccessKey
     sealed_secret: bytes  # empty, with the same access key: the secret stays
     generation: int
-    digest: bytes = b""  # of the key, if it comes from a node's configuration
+    digest: bytes = b""  # of the key, if it is to be remembered
 
     def fault(self) -> str:
         return faults.names(self.former, self.access_key) or faults.number(self.generation)

@@ -96,6 +96,17 @@ async def test_a_node_that_missed_a_change_undoes_no_later_one(cluster: Cluster,
     assert await cluster.start("n3", leaked) == third
 
 
+async def test_a_key_from_a_reset_does_not_come_back_through_a_late_restart(cluster: Cluster) -> None:
+    async def reset() -> tuple[str, str]:
+        (key,) = (await rotate_secrets(cluster.ports, cluster.vault, calls.RotateSecrets((FIRST[0],)))).keys
+        return key.access_key, key.secret_key
+
+    leaked, second, chosen = await reset(), await reset(), (FIRST[0], "chosen-secret")
+    assert await cluster.start("n1", leaked) == second
+    assert await cluster.start("n1", chosen) == chosen
+    assert await cluster.start("n2", second) == chosen
+
+
 async def test_the_first_key_does_not_come_back_through_a_node_that_never_had_it(cluster: Cluster) -> None:
     await cluster.start("joined", None)
     (reset,) = (await rotate_secrets(cluster.ports, cluster.vault, calls.RotateSecrets((FIRST[0],)))).keys

@@ -22,6 +22,7 @@ from mys3d.admin.handlers import handles
 from mys3d.auth.data_keys import RING_PREFIX
 from mys3d.auth.decisions import decide_at_once
 from mys3d.auth.identities import acting_as
+from mys3d.auth.root_history import command_to_record
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.membership.key_rotation import check_software
 from mys3d.errors import Reason, Rejected, Unavailable
@@ -370,6 +371,9 @@ async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecret
         raise Rejected(Reason.INVALID_COMMAND, Message("keys.kept-too-long", days=days))
     await _check_keyring(ports)
     found = await _credentials(ports, request)
+    for each in found:
+        if (record := await command_to_record(ports, vault, each)) is not None:
+            await ports.registry.propose(record)
     secrets = {each.access_key: new_secret(ports.entropy) for each in found}
     until = Instant(ports.clock.now() + 1000 * request.keep_seconds)
     replacements = tuple(
