@@ -6,6 +6,7 @@ Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
 
 import os
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -29,6 +30,7 @@ from mys3d.cli.run.takeover import change_lines, survey_of_stopped, volume_failu
 from mys3d.cli.suggestions import with_data
 from mys3d.config import NodeConfig
 from mys3d.config.sources import EMPTIED_NAME
+from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import sync_folder
 from mys3d.importer.source import Unusable
 from mys3d.importer.takeover import record as records
@@ -103,7 +105,8 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
-    if not found and record.stage is Stage.COMPLETE and not ignore:
+    # What an earlier --ignore has left out is not among them either, and is imported now.
+    if not found and record.stage is Stage.COMPLETE and not (ignore or record.keeps_deleted):
         echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
         return
     lines = ["changed in MinIO:", *change_lines(found)] if found else ["no further changes were found"]
@@ -131,7 +134,9 @@ def _survey_for_update(config: NodeConfig, record: Record, *, ignore: bool) -> t
         if not ignore:
             raise
         echo(f"mys3d: warning: changes that MinIO may have made cannot be listed: {error}", err=True)
+    with suppress(Unavailable):  # the warning has said why
         return activity_of(config.named_data.parent).digest, record.contents
+    return record.activity, record.contents
 
 
 def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Iterator[str]:

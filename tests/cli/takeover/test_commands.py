@@ -46,6 +46,7 @@ def test_changes_in_minio_refuse_a_start_until_they_are_imported_or_ignored(tmp_
     with server.minio() as minio:
         minio.s3.put_object(Bucket="things", Key="ignored", Body=b"there")
     server.say("takeover", "update", "--ignore", "--yes")
+    assert "are copied from MinIO" in server.say("takeover", "update", "--dry-run"), "--ignore can be undone"
     with server.serving() as s3:
         assert sorted(bodies_in(s3, "things")) == ["both", "replaced"]
         server.say("takeover", "delete-files", "--yes")
@@ -146,6 +147,18 @@ def test_an_update_can_be_taken_back_after_minios_system_directory_was_removed(t
     shutil.rmtree(server.volume / ".minio.sys")
     assert "mys3d takeover update --ignore" in server.refusal()
     assert server.run("takeover", "update", "--yes").returncode == 7
+    server.say("takeover", "update", "--ignore", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "plain") == bodies
+
+
+def test_an_update_can_be_taken_back_when_minios_system_directory_cannot_be_read(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving() as s3:
+        bodies = bodies_in(s3, "plain")
+    shutil.rmtree(server.volume / "plain/a")
+    server.say("takeover", "update", "--yes")
+    (server.volume / ".minio.sys").symlink_to((server.volume / ".minio.sys").rename(tmp_path / "moved"))
     server.say("takeover", "update", "--ignore", "--yes")
     with server.serving() as s3:
         assert bodies_in(s3, "plain") == bodies
