@@ -48,9 +48,9 @@ _READING: Final = frozenset(
 _TAKING: Final = frozenset({"delete", "detach", "disable", "remove", "rotate"})
 # These can delete data, or let it expire, so --yes confirms what they do, but not on which node.
 _DELETING: Final = frozenset((
-    "bucket-empty", "clock-confirm", "confirm", "delete", "delete-files", "empty", "import", "import-confirm", "lost",
-    "prune", "reclaim", "recover", "release", "restore", "skip", "snapshot-delete", "snapshot-release",
-    "snapshot-restore", "target-skip", "trash-empty", "update",
+    "bucket-empty", "clock-confirm", "confirm", "delete", "delete-files", "empty", "finish", "import", "import-confirm",
+    "import-finish", "lost", "prune", "reclaim", "recover", "release", "restore", "skip", "snapshot-delete",
+    "snapshot-release", "snapshot-restore", "target-skip", "trash-empty", "update",
 ))  # fmt: skip
 _ANNOUNCED: Final = "mys3d.announced_node"  # in the context of a command
 

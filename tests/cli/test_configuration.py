@@ -99,6 +99,7 @@ def test_nothing_is_destroyed_on_a_found_node_without_a_question(
         "takeover delete-files",
         "import /old",
         "import confirm",
+        "import finish",
         "snapshot restore photos monday",
         "snapshot release photos",
         "clock confirm",
