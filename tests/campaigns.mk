@@ -327,7 +327,7 @@ minio-volumes: setup ## Read volumes that real MinIO releases wrote, intact and 
 	@$(campaign) tests/campaigns/test_minio_volumes.py $(ARGS)
 
 minio-habits: setup ## Compare mys3d server with a real MinIO: regions, STS, encryption, mc admin
-	@$(campaign) tests/outside/test_minio_habits.py tests/outside/test_minio_extensions.py tests/outside/test_minio_keys.py $(ARGS)
+	@$(campaign) tests/outside/test_minio_habits.py tests/outside/test_minio_extensions.py tests/outside/test_minio_keys.py tests/outside/test_minio_bucket_metrics.py $(ARGS)
 
 minio-setup: setup ## Import users and bucket settings of a real MinIO, and compare the permissions
 	@$(campaign) tests/outside/test_minio_setup.py tests/outside/test_minio_access.py $(ARGS)

@@ -25,7 +25,7 @@ from mys3d.admin.calls import Endpoint, Request
 from mys3d.admin.declared import apply  # noqa: F401 # their handlers register themselves
 from mys3d.admin.handlers import handler_of
 from mys3d.admin.integrity import damage, reclaim, xray  # noqa: F401 # their handlers register themselves
-from mys3d.admin.monitoring import alerts, audit, live, status  # noqa: F401 # their handlers register themselves
+from mys3d.admin.monitoring import alerts, audit, bucket_traffic, live, status  # noqa: F401 # their handlers register themselves
 from mys3d.admin.topology import clock, cluster, disk_changes, members, survive, tiering  # noqa: F401 # their handlers register themselves
 from mys3d.admin.topology.capacity import Configured
 from mys3d.admin.topology.disk_changes import UseData
@@ -35,6 +35,7 @@ from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.duties.buckets.changed_keys import ChangedKeys
 from mys3d.duties.gc.reclaim import Reclaimer
+from mys3d.duties.monitoring.bucket_counters import BucketCounters
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.duties.monitoring.request_history import History
 from mys3d.duties.monitoring.usage import Usage
@@ -86,6 +87,7 @@ class Services:
     accept_rollback: Callable[[], Awaitable[bool]] = _was_not_rolled_back
     endpoint: Endpoint = field(default_factory=Endpoint)
     changed_keys: ChangedKeys = field(default_factory=ChangedKeys)
+    bucket_counters: BucketCounters = field(default_factory=BucketCounters)
 
     @property
     def vault(self) -> Vault:

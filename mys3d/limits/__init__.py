@@ -65,6 +65,7 @@ assert log_keep_entries <= log_keep_entries_max
 assert log_keep_entries_max * 3 // 2 <= log_entries_max * 15 // 16
 assert snapshot_piece_bytes <= bulk_frame_bytes_max
 assert 2 * audit_answer_bytes_max <= control_frame_bytes_max
+assert 150 * bucket_counters_max < control_frame_bytes_max
 assert 2 * recent_answer_bytes_max <= control_frame_bytes_max
 assert snapshot_idle_seconds > snapshot_piece_seconds
 assert snapshot_quiet_seconds > 2 * snapshot_rest_seconds

@@ -79,6 +79,9 @@ history_points: Final = 450  # The default number of points in one response.
 # A node that is more steps behind has a wrong clock, and the others do not wait for its points.
 history_behind_steps: Final = 3
 ask_seconds: Final = 3.0  # The timeout for another node's part of a response.
+# Pairs of a bucket and an operation whose requests a node counts. Beyond this, the least recently used bucket is
+# forgotten. A pair is at most 150 bytes in the response to another node.
+bucket_counters_max: Final = 5_000
 recent_slow_max: Final = 200  # Slow requests that a node remembers, 2 KB each at most.
 recent_watched_max: Final = 2_000  # Requests of any speed that a node remembers while someone watches.
 slow_request_ms: Final = 1_000  # The default of `log.slow_request_ms`: what a person notices, and an election takes.

@@ -7,6 +7,7 @@ Source: MinIO's documentation, "Metrics and alerts"; its dashboards for Grafana.
 """
 
 from dataclasses import dataclass, field
+from functools import partial
 from heapq import nlargest
 from typing import Final
 
@@ -14,22 +15,33 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.calls import ClusterStatus, NodeState
+from mys3d.admin.monitoring.bucket_traffic import collect
 from mys3d.admin.monitoring.status import cluster_status
 from mys3d.admin.services import Services as Parts
+from mys3d.duties.monitoring.bucket_counters import Counted
 from mys3d.errors import Unavailable
 from mys3d.minio.info import directories_of, set_of
 from mys3d.minio.usage import ranges_of
-from mys3d.model.names import Instant
+from mys3d.model.members import Member
+from mys3d.model.names import BucketId, Instant
 from mys3d.model.usage import Held
 from mys3d.placement.copies import write_quorum
 from mys3d.ports import Ports
 from mys3d.registry import queries
+from mys3d.registry.buckets import bucket_name
+from mys3d.registry.transaction import Reader
 
 Value = tuple[str, float, dict[str, str]]  # a name of `TEXTS`, and labels
 
 TEXTS: Final = {
     "minio_bucket_objects_size_distribution": "Objects of a bucket by their size.",
     "minio_bucket_quota_total_bytes": "The size quota of a bucket that has one.",
+    "minio_bucket_requests_4xx_errors_total": "Requests to a bucket with a 4xx response.",
+    "minio_bucket_requests_5xx_errors_total": "Requests to a bucket with a 5xx response, or one that broke off.",
+    "minio_bucket_requests_canceled_total": "Requests to a bucket whose client left before their end.",
+    "minio_bucket_requests_total": "Requests to a bucket.",
+    "minio_bucket_traffic_received_bytes": "Bytes of the bodies of requests to a bucket.",
+    "minio_bucket_traffic_sent_bytes": "Bytes of the bodies of responses from a bucket.",
     "minio_bucket_usage_deletemarker_total": "Delete markers in a bucket.",
     "minio_bucket_usage_object_total": "Objects in a bucket.",
     "minio_bucket_usage_total_bytes": "Bytes of all versions in a bucket, each counted once.",
@@ -91,6 +103,28 @@ TEXTS: Final = {
     "mys3d_user_usage_bytes": "Bytes in the buckets of a user, as its quota counts them.",
     "mys3d_user_usage_objects": "Objects in the buckets of a user, as its quota counts them.",
 }  # in our own words
+# Operations that MinIO does not name as Amazon does. The label `api` has the others in lower case.
+_APIS: Final = {
+    "CreateBucket": "putbucket",
+    "CreateMultipartUpload": "newmultipartupload",
+    "DeleteBucketReplication": "deletebucketreplicationconfig",
+    "DeleteObjects": "deletemultipleobjects",
+    "GetBucketAccelerateConfiguration": "getbucketaccelerate",
+    "GetBucketLifecycleConfiguration": "getbucketlifecycle",
+    "GetBucketNotificationConfiguration": "getbucketnotification",
+    "GetBucketReplication": "getbucketreplicationconfig",
+    "GetObjectLockConfiguration": "getbucketobjectlockconfig",
+    "ListObjects": "listobjectsv1",
+    "ListParts": "listobjectparts",
+    "ListenBucketNotification": "listennotification",
+    "PostObject": "postpolicybucket",
+    "PutBucketLifecycleConfiguration": "putbucketlifecycle",
+    "PutBucketNotificationConfiguration": "putbucketnotification",
+    "PutBucketReplication": "putbucketreplicationconfig",
+    "PutObjectLockConfiguration": "putbucketobjectlockconfig",
+    "UploadPart": "putobjectpart",
+    "UploadPartCopy": "copyobjectpart",
+}
 _CHECKS: Final = ("reconciling", "scrub")  # duties that find missing and damaged copies
 
 
@@ -150,7 +184,7 @@ async def drives(parts: Parts) -> Page:
 
 
 async def buckets(parts: Parts) -> Page:
-    """What the largest buckets and users hold."""
+    """What the largest buckets and users hold, and what each node has served for each bucket."""
     page, counted, most = Page(), await parts.usage.census(), limits.usage_buckets_max
     for name, bucket in nlargest(most, counted.buckets.items(), key=lambda each: each[1].held.total_bytes):
         _add_usage(page, "minio_bucket", bucket.held, bucket=name)
@@ -167,7 +201,32 @@ async def buckets(parts: Parts) -> Page:
         page.add("mys3d_user_usage_objects", user.held.total_count, user=owner)
         if user.quota is not None:
             page.add("mys3d_user_quota_used_ratio", user.quota.share(user.held), user=owner)
+    served = await collect(parts.ports, parts.bucket_counters)
+    page.values += await parts.ports.registry.scan(partial(_traffic_of_buckets, served))
     return page
+
+
+def _traffic_of_buckets(served: dict[Member, dict[BucketId, Counted]], reader: Reader) -> list[Value]:
+    """As at MinIO, a series of errors begins with its first error."""
+    page = Page()
+    for member, of_member in served.items():
+        for bucket_id, counted in of_member.items():
+            name = bucket_name(reader, bucket_id)
+            if name is None:  # it was deleted
+                continue
+            labels, operations = {"bucket": name, "server": member.addresses.s3}, counted.operations.values()
+            page.add("minio_bucket_traffic_received_bytes", sum(each.received_bytes for each in operations), **labels)
+            page.add("minio_bucket_traffic_sent_bytes", sum(each.sent_bytes for each in operations), **labels)
+            for operation, counts in counted.operations.items():
+                for metric, count in (
+                    ("minio_bucket_requests_total", counts.requests_count),
+                    ("minio_bucket_requests_4xx_errors_total", counts.refused_count),
+                    ("minio_bucket_requests_5xx_errors_total", counts.failed_count),
+                    ("minio_bucket_requests_canceled_total", counts.canceled_count),
+                ):
+                    if count:
+                        page.add(metric, count, api=_APIS.get(operation, operation.lower()), **labels)
+    return page.values
 
 
 async def everything(parts: Parts) -> Page:

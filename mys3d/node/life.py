@@ -19,6 +19,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.access.console_links import Links
+from mys3d.admin.monitoring import bucket_traffic
 from mys3d.admin.monitoring.alerts import ProblemMetrics, survey
 from mys3d.admin.monitoring.live import own_part
 from mys3d.admin.services import Services as AdminServices
@@ -59,6 +60,7 @@ from mys3d.duties.membership.changes import Membership
 from mys3d.duties.membership.full_nodes import full_nodes
 from mys3d.duties.membership.key_rotation import rotation
 from mys3d.duties.monitoring.alerts import QUESTION, Alerts
+from mys3d.duties.monitoring.bucket_counters import BucketCounters
 from mys3d.duties.monitoring.chart_file import ChartFile
 from mys3d.duties.monitoring.disk_forecast import Filling
 from mys3d.duties.monitoring.key_uses import KeyUses
@@ -218,7 +220,7 @@ class Node:
         self._watch()
         self.key_uses, self.usage, self.history = KeyUses(), Usage(ports), History(ports, self.filling)
         self.access_logs, self.own_budget = AccessLogs(), BufferBudget()  # of objects that the store writes itself
-        self.recent = Recent(clock, config.slow_request_ms)
+        self.recent, self.bucket_counters = Recent(clock, config.slow_request_ms), BucketCounters()
         self.listeners = Listeners()
         self.listeners.follow(ports.registry)
         self._make_collectors()
@@ -313,6 +315,8 @@ class Node:
         """Answer what another node asks this one."""
         if question.startswith(QUESTION):
             return await self.alerts.answer(question)
+        if question.startswith(bucket_traffic.QUESTION):
+            return bucket_traffic.answer(self.bucket_counters, question)
         return await own_part(self.ports, self.history, self.recent, question)
 
     def _outward(self) -> list[Duty]:
@@ -494,6 +498,7 @@ class Node:
                 recent=self.recent,
                 websites=config.websites,
                 probe=probe_routes(services),
+                counters=self.bucket_counters,
             ),
             str(config.s3_bind),
             admin_app(
@@ -506,6 +511,7 @@ class Node:
                 transfers=refuse_while_starting if self.is_held else partial(relay, partial(serve, services)),
                 admit_key=admin_keys.admit_nobody if self.is_held else partial(admin_keys.admit, services, parts),
                 proxies=proxies,
+                counters=self.bucket_counters,
             ),
             str(config.admin_bind),
             shutdown=self.stop,
@@ -539,7 +545,7 @@ class Node:
     def _gateways(self, services: Services) -> Pool | None:
         if self.config.gateways == 0 or not machine.IS_SUPPORTED or self._serves_after_restart:
             return None
-        parts = Parts(self.ports, services, self.audit, self.recent, self.blobs)
+        parts = Parts(self.ports, services, self.audit, self.recent, self.blobs, self.bucket_counters)
         self.pool = Pool(self.config, parts, self.store)
         return self.pool
 
@@ -576,6 +582,7 @@ class Node:
             accept_rollback=self.marking.accept_rollback,
             endpoint=endpoint_of(self.config),
             changed_keys=self.changed_keys,
+            bucket_counters=self.bucket_counters,
         )
 
     def _configured(self) -> Configured:

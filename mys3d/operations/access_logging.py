@@ -165,15 +165,14 @@ async def get_bucket_logging(call: Call, request: GetBucketLogging) -> Response:
     return Response(200, [XML_TYPE], xml.write("BucketLoggingStatus", {"LoggingEnabled": enabled}))
 
 
-def watch(services: Services, request: Request, event: Event, response: Response) -> None:
+def watch(services: Services, request: Request, event: Event, bucket: Bucket, response: Response) -> None:
     """Have a request logged when its answer was sent, if its bucket wants that. Never raises."""
-    if event.bucket_row is None and (not event.bucket or event.code in ("", "NoSuchBucket")):
+    if LOGGING.kind not in bucket.heeded:
         return
-    try:  # a request that was refused before its bucket was looked up is logged too
+    try:
         view = services.ports.registry.view()
-        bucket = event.bucket_row or queries.bucket(view, BucketName(event.bucket))
-        target = None if bucket is None or LOGGING.kind not in bucket.heeded else LOGGING.of(view, bucket.id)
-        if bucket is not None and target is not None:
+        target = LOGGING.of(view, bucket.id)
+        if target is not None:
             response.on_sent = _noting(services, view, request, event, bucket, target)
     except Unavailable:  # there are no rows to ask: the answer says so
         return

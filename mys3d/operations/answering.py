@@ -14,8 +14,11 @@ from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused, message_of
 from mys3d.messages import Message
+from mys3d.model.buckets import Bucket
+from mys3d.model.names import BucketName
 from mys3d.operations import access_logging, cors
 from mys3d.ports import SPENT, Event
+from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.runtime.meters import Counter
 from mys3d.s3.errors import own_message
@@ -78,8 +81,24 @@ class HttpExchange(Exchange[Response]):
         answer.operation = event.operation
         event.status, event.headers = answer.status, answer.headers
         services.ports.audit.note(event)
-        if event.bucket_row is None or event.bucket_row.heeded:
-            access_logging.watch(services, request, event, answer)
+        bucket = event.bucket_row or self._bucket_of_refusal()
+        if bucket is not None:
+            answer.bucket_id = bucket.id
+            if bucket.heeded:
+                access_logging.watch(services, request, event, bucket, answer)
+
+    def _bucket_of_refusal(self) -> Bucket | None:
+        """A request that was refused before its bucket was looked up is logged and counted too. Never raises."""
+        event, registry = self.event, self.services.ports.registry
+        if not event.bucket or event.code in ("", "NoSuchBucket"):
+            return None
+        try:
+            return queries.bucket(registry.view(), BucketName(event.bucket))
+        except Unavailable:  # there are no rows to ask: the answer says so
+            return None
+        except RowDamaged as error:
+            registry.report_corruption(error)
+            return None
 
 
 def failure_of(request: Request, error: Exception) -> S3Error:

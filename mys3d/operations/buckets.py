@@ -104,6 +104,7 @@ async def create_bucket(call: Call, request: CreateBucket) -> Response:
     except Rejected as refusal:
         if refusal.reason is not Reason.BUCKET_OWNED_BY_YOU or not await _create_again(call, request, command):
             raise
+        call.event.bucket_row = queries.bucket(call.services.ports.registry.view(), name)  # it is counted and logged
     return Response(200, [header("location", f"/{name}"), _arn(name)])
 
 

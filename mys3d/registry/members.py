@@ -69,6 +69,7 @@ COUNTED_TIME: Final = 5  # from this level on, a jump of the clock or a long gap
 EARLY_EMPTYING: Final = 5  # from this level on, a node empties a directory without waiting for garbage collection
 MISSING_DELETES: Final = 5  # from this level on, a client's delete with If-Match fails if there is no object
 LEADING_SLASHES: Final = 5  # from this level on, a bucket can drop the leading slashes of keys
+BUCKET_COUNTERS: Final = 5  # from this level on, a node tells what it has served for each bucket
 MAINTENANCE_WINDOWS: Final = 4  # from this level on, routine work can wait for a maintenance window
 WRONG_SHARDS: Final = 4  # from this level on, a node tells the fingerprints of its shards, and quarantines wrong ones
 

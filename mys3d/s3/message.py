@@ -17,7 +17,7 @@ import msgspec
 
 from mys3d.errors import S3Error
 from mys3d.messages import Message
-from mys3d.model.names import LogIndex
+from mys3d.model.names import BucketId, LogIndex
 from mys3d.s3 import uri
 from mys3d.s3.uri import QueryPairs
 
@@ -148,6 +148,8 @@ class Response(msgspec.Struct):
     on_sent: Callable[[Sent], None] | None = None  # told at the end; None: no one waits for that
     refusal: Message | None = None  # for the console, never sent; None: no error, or its code says it all
     key_refusals: tuple[Message | None, ...] = ()  # the same for each Error in the result of DeleteObjects
+    bucket_id: BucketId | None = None  # of the bucket that was addressed; None: none was, or it does not exist
+    sent_bytes: int = 0  # of the body, so far
 
 
 def texts(headers: Headers) -> dict[str, str]:

@@ -16,6 +16,7 @@ from quart_trio import QuartTrio
 
 from mys3d import limits
 from mys3d.admin.calls import CALLS, Call
+from mys3d.duties.monitoring.bucket_counters import BucketCounters
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.errors import Unavailable
 from mys3d.model.admin_calls import SCHEME
@@ -105,12 +106,13 @@ def s3_app(
     recent: Recent | None = None,
     websites: Sequence[str] = (),
     probe: Blueprint | None = None,
+    counters: BucketCounters | None = None,
 ) -> Front:
     """The application of the S3 port: objects, health, and the way to the console for a browser that comes here.
 
     Only objects wait for their turn: health checks are answered even when the node is overloaded.
     """
-    app = Front(S3Front(dispatch, turns, recent), domains, proxies=proxies, websites=websites)
+    app = Front(S3Front(dispatch, turns, recent, counters), domains, proxies=proxies, websites=websites)
     app.register_blueprint(health_routes(health))
     app.register_blueprint(minio_health_routes(health))
     if probe is not None:
@@ -136,12 +138,13 @@ def admin_app(
     proxies: Proxies | None = None,
     transfers: Dispatch | None = None,
     admit_key: AdmitKey | None = None,
+    counters: BucketCounters | None = None,
 ) -> Front:
     """The application of the admin port. `answer` runs a call of the table. `scrape`: None: it has no metrics.
 
     `pages`: the console; None: there is none. `transfers`: see `relay`.
     """
-    relayed = S3Front(transfers) if transfers else None
+    relayed = S3Front(transfers, counters=counters) if transfers else None
     app = Front(None, guard=guard, note=note, proxies=proxies, transfers=relayed, admit_key=admit_key)
     app.register_blueprint(health_routes(health))
     app.register_blueprint(minio_health_routes(health))  # MinIO's console answers there too, so probes use that port

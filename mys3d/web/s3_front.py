@@ -11,6 +11,7 @@ from typing import Any, Final
 import trio
 
 from mys3d import limits
+from mys3d.duties.monitoring.bucket_counters import CANCELED, BucketCounters
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.errors import S3Error, Unavailable
 from mys3d.ports import SPENT, Event, Spent
@@ -19,6 +20,7 @@ from mys3d.runtime.spin_ups import spin_ups
 from mys3d.s3.message import BodySource, KnownBody, Request, Response, Sent
 from mys3d.web import in_flight
 from mys3d.web.complaint import Complaint
+from mys3d.web.connection import is_departure
 from mys3d.web.exchange import EXCHANGE, TLS_VERSION, Exchange
 from mys3d.web.refusal import slow_down
 from mys3d.web.turns import Turn, Turns
@@ -117,10 +119,17 @@ class CountedBody(ReceivedBody, KnownBody):
 class S3Front:
     """The ASGI application of S3: asks `dispatch` for the response to every request whose turn it is."""
 
-    def __init__(self, dispatch: Dispatch, turns: Turns | None = None, recent: Recent | None = None) -> None:
+    def __init__(
+        self,
+        dispatch: Dispatch,
+        turns: Turns | None = None,
+        recent: Recent | None = None,
+        counters: BucketCounters | None = None,
+    ) -> None:
         """`recent`: who is told of slow requests. None: no one."""
         self._dispatch: Final = dispatch
         self._recent: Final = recent
+        self._counters: Final = counters or BucketCounters()
         self._turns: Final = turns or Turns()
         self._busy: Final = Complaint("requests waited for their turn in vain")
 
@@ -173,6 +182,7 @@ class S3Front:
     async def _answer(self, request: Request, body: ReceivedBody, exchange: Exchange, turn: Turn, spent: Spent) -> None:
         """Send what `dispatch` answers. A request that took long, not counting what its client did, is noted."""
         began, answered, read, response, is_whole = perf_counter(), 0.0, 0.0, None, False
+        status = CANCELED  # for the counters of its bucket
         try:
             if not request.raw_path.startswith(b"/minio/"):  # monitoring polls there, and must not wake a disk
                 await spin_ups().before_lookups()
@@ -189,9 +199,18 @@ class S3Front:
                 RECEIVED.add(body.size, response.operation)
             await send_response(response, exchange, to_head=request.method == "HEAD", turn=turn)
             is_whole = True
+            if response.status < 400 or not exchange.has_client_left:  # an upload that broke off gets 400
+                status = response.status
+        except Exception as error:
+            status = _status_of_break(response, error)
+            raise
         finally:
             now = perf_counter()
-            if response is not None:
+            if response is None:
+                self._count_unanswered(spent.event, status, body.size)
+            else:
+                if response.bucket_id is not None:
+                    self._counters.count(response.bucket_id, response.operation, status, body.size, response.sent_bytes)
                 spent.send = now - answered - (spent.blobs - read)
                 if response.on_sent is not None:
                     size = 0 if request.method == "HEAD" or not is_whole else _length(response) or 0
@@ -200,6 +219,19 @@ class S3Front:
             if self._recent is not None and seconds - spent.client - spent.send >= self._recent.from_seconds:
                 sent = 0 if response is None or request.method == "HEAD" else _length(response)
                 self._recent.note(spent, seconds, body.size, sent)
+
+    def _count_unanswered(self, event: Event | None, status: int, received_bytes: int) -> None:
+        if event is not None and event.bucket_row is not None:
+            self._counters.count(event.bucket_row.id, event.operation, status, received_bytes, 0)
+
+
+def _status_of_break(response: Response | None, error: Exception) -> int:
+    """How a request counts whose response did not reach its end, whatever its head has said."""
+    if not is_departure(error):
+        return 500
+    if response is not None and response.length is None and not isinstance(response.body, bytes):
+        return response.status  # leaving is the ordinary end of an open-ended response
+    return CANCELED
 
 
 async def send_response(response: Response, exchange: Exchange, *, to_head: bool, turn: Turn | None = None) -> None:
@@ -215,6 +247,7 @@ async def send_response(response: Response, exchange: Exchange, *, to_head: bool
         await exchange.write(body, False)
         if not to_head:
             SENT.add(len(body), response.operation)
+            response.sent_bytes = len(body)
         return
     if length is None:
         await _send_open_ended(response, body, exchange, turn)
@@ -232,6 +265,7 @@ async def send_response(response: Response, exchange: Exchange, *, to_head: bool
                 turn.step_aside()
             await exchange.write(piece, left > 0)
             SENT.add(len(piece), response.operation)
+            response.sent_bytes = length - left
     finally:
         await _close(body)
     assert left <= 0, f"a streamed body of {length} bytes ended {left} bytes early"
@@ -249,6 +283,7 @@ async def _send_open_ended(
         async for piece in body:
             await exchange.write(piece, True)
             SENT.add(len(piece), response.operation)
+            response.sent_bytes += len(piece)
     finally:
         await _close(body)
     await exchange.write(b"", False)

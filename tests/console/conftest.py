@@ -31,6 +31,7 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.gc.collector import Collector
 from mys3d.duties.gc.reclaim import Reclaimer
 from mys3d.duties.membership.key_rotation import write_down
+from mys3d.duties.monitoring.bucket_counters import BucketCounters
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.duties.monitoring.request_history import History
 from mys3d.duties.monitoring.usage import Usage
@@ -145,6 +146,7 @@ async def stranger(
         "advice": list,
         "usage": usage,
         "links": Links(ORIGIN),
+        "bucket_counters": BucketCounters(),
         "steps": History(ports),
         "recent": Recent(ports.clock),
         "reclaimer": Reclaimer(ports, Collector(ports, node.missing), float),

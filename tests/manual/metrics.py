@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from importlib import import_module
 from typing import Final
 
+from mys3d import limits
 from mys3d.minio.metrics import PAGES, TEXTS
 from mys3d.runtime.meters import METERS, SECONDS, SERIES_MAX, Meter
 from tests.manual.markdown import ROOT, code, meaning, page, paragraph, table
@@ -18,6 +19,34 @@ Counters start at zero when the node starts. A series with labels appears once i
 contains a bucket, an object key or a user, and a metric has at most {SERIES_MAX:,} series; further ones are combined
 under the label value `other`. The buckets of histograms end at {", ".join(f"{each:g}" for each in SECONDS)} seconds.
 """
+
+_BUCKETS: Final = f"""
+At `/minio/v2/metrics/bucket`, any node returns the requests and bytes of all nodes, with the label `server`. So give
+this job one target, such as a load balancer; with several, sums count everything several times. A node that does not
+answer, or runs a release before 0.14, has no series. The label `api` has MinIO's names, such as `putobjectpart`. The
+busiest buckets are `topk(5, sum by (bucket) (rate(minio_bucket_requests_total[5m])))`.
+
+The console shows the sums under a bucket's *Settings*, and `mys3d admin bucket-traffic` prints them. Both need the
+permission `mys3d:BucketTraffic` for `*`.
+
+The counters are in memory, and start at zero with their node. They include its worker processes, of which a killed
+one loses its last {limits.gateway_tick_seconds:g} seconds. A node counts up to {limits.bucket_counters_max:,} pairs
+of a bucket and an operation. Beyond that it forgets the bucket that has had no request for longest, which starts at
+zero with its next one. The series of a deleted bucket end, and a new bucket of the same name inherits nothing.
+
+A request and its bytes are counted when it ends:
+"""
+_COUNTED: Final = {
+    "refused, also for a wrong signature": "as a 4xx error of its bucket",
+    "to a bucket that does not exist": "not at all",
+    "virtual-hosted, or to a snapshot": "for its bucket",
+    "to a website": "as `websitegetobject` or `websiteheadobject`",
+    "a copy": "for its destination, without the bytes of the object",
+    "aborted by its client": "as canceled, with the bytes that were transferred",
+    "a download that the node cannot finish": "as a 5xx error",
+    "a CORS preflight, one that names no operation, or one that an overloaded node turns away unread": "not at all",
+    "from the console": "only if the browser uploads or downloads an object by a presigned URL",
+}
 
 # By the word after `mys3d_`.
 _SECTIONS: Final = {
@@ -46,6 +75,8 @@ PROCESS: Final = {
 # The first pattern that matches a name gives its labels, and the last words of the paths that serve it.
 _MINIO: Final = {
     "minio_bucket_objects_size": ("bucket range", "bucket"),
+    "minio_bucket_requests_": ("api bucket server", "bucket"),
+    "minio_bucket_traffic_": ("bucket server", "bucket"),
     "(minio|mys3d)_bucket_": ("bucket", "bucket"),
     "mys3d_user_": ("user", "bucket"),
     "minio_cluster_objects_size": ("range", "cluster"),
@@ -108,3 +139,6 @@ def _minio() -> Iterable[str]:
         labels, paths = minio_labels_and_paths(name)
         rows.append([code(name), code(*labels), ", ".join(paths), meaning(name, words)])
     yield table(["metric", "labels", "paths", "meaning"], rows)
+    yield "## Requests of each bucket"
+    yield from map(paragraph, _BUCKETS.split("\n\n"))
+    yield table(["request", "how it counts"], _COUNTED.items())

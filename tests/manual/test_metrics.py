@@ -59,4 +59,5 @@ def test_each_of_minios_paths_serves_the_listed_metrics_with_their_labels(port: 
     assert served == {name: listed.get(name) for name in served}
     # These need a compressed object, a quota of a user, a finished check of the copies, or a readable /proc/self/io.
     optional = ("mys3d_bucket_compression_", "mys3d_user_", "minio_heal_", "minio_node_io_", "minio_node_syscall_")
+    optional += ("minio_bucket_requests_5xx_", "minio_bucket_requests_canceled_")  # they begin with their first request
     assert [name for name in listed if name not in served and not name.startswith(optional)] == []

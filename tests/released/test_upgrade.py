@@ -52,6 +52,8 @@ def both_ages_work_together(cluster: Rolling) -> None:
             assert cluster.say(software, name, "token").startswith("MYS1.")
     cluster.run(cluster.release, old, "doctor")  # it compares the rows of all nodes
     assert f"Still to be upgraded: {', '.join(sorted(cluster.old))}" in cluster.say(TODAY, new, "status")
+    traffic = ask_any(cluster.nodes[new].place.data, "POST", "/bucket-traffic", {"bucket": BUCKET})
+    assert (traffic["nodes"], traffic["away"], traffic["outdated"]) == ([new], [], sorted(cluster.old))
 
 
 def features_of_0_12_wait(cluster: Rolling) -> None:

@@ -7,7 +7,7 @@ import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
 from mys3d import limits
-from mys3d.admin.calls.table import AnyNode, Request, Right, call
+from mys3d.admin.calls.table import AnyNode, Bucket, Request, Right, call
 from mys3d.health.states import Chart
 from mys3d.model.audit import FoundLine, Reasons, Removed, Served
 
@@ -118,6 +118,29 @@ class RecentRequests(Request[ServedRequests], frozen=True):
     ] = Shown.SLOW
     after: Annotated[str, Meta(description="Only those since an earlier response: its field `next`.")] = ""
     node: AnyNode = None
+
+
+class TrafficOfBucket(msgspec.Struct, frozen=True):
+    """The sums of what the nodes have counted for a bucket."""
+
+    nodes: tuple[str, ...]  # names of those that are included
+    away: tuple[str, ...]  # names of those that did not answer
+    outdated: tuple[str, ...]  # names of those whose release does not count this
+    since: int  # milliseconds since 1970, when the first of the included nodes began to count
+    complete_since: int  # when the last one did
+    requests_count: int
+    refused_count: int  # with a status of 4xx
+    failed_count: int  # with 5xx
+    canceled_count: int  # by their clients
+    received_bytes: int
+    sent_bytes: int
+
+
+@call("bucket-traffic", Right.READ, needs_majority=False)
+class BucketTraffic(Request[TrafficOfBucket], frozen=True):
+    """Show the requests, errors and bytes of a bucket on all nodes, since these started."""
+
+    bucket: Bucket
 
 
 class Filling(enum.StrEnum):

@@ -12,11 +12,12 @@ from mys3d.audit.lines import Owner
 from mys3d.auth.vault import ClusterKeys
 from mys3d.blobs.outside import Location
 from mys3d.duties.buckets.access_logs import LogTarget
+from mys3d.duties.monitoring import bucket_counters
 from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.changes import Requester
 from mys3d.model.digest import Digest
-from mys3d.model.names import AccessKey, GcEpoch, Instant, LogIndex, NodeId
+from mys3d.model.names import AccessKey, BucketId, GcEpoch, Instant, LogIndex, NodeId
 from mys3d.model.shards import FoundShard
 from mys3d.node.gateways.line import Bulk
 from mys3d.node.services import S3Settings
@@ -91,6 +92,7 @@ class Report(msgspec.Struct, frozen=True):
     unaudited_count: int
     ended_before: float = 0.0  # as in `web.in_flight`
     slow_folders: tuple[bytes, ...] = ()  # in which a read has been waiting for so long that it may be a spin-up
+    bucket_counts: dict[BucketId, dict[str, bucket_counters.Counts]] = {}
 
 
 class Client(msgspec.Struct, frozen=True):

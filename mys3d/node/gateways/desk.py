@@ -21,6 +21,7 @@ from mys3d.blobs.outside import Location
 from mys3d.blobs.record import data_shard_keys
 from mys3d.blobs.store import BlobStore
 from mys3d.duties.buckets.access_logs import LogTarget
+from mys3d.duties.monitoring.bucket_counters import BucketCounters
 from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.engine.direct_shards import still_in_shards, write_shards
 from mys3d.engine.disk_windows import read_ahead
@@ -64,6 +65,7 @@ class Parts(msgspec.Struct, frozen=True):
     audit: AuditLog
     recent: Recent
     store: BlobStore
+    bucket_counters: BucketCounters = msgspec.field(default_factory=BucketCounters)
 
 
 class Desk(NodeSide, Lookups):
@@ -243,6 +245,7 @@ class Desk(NodeSide, Lookups):
         self.feed.release(report.state)
         self._set_in_flight(report.in_flight)
         meters.add_counts(report.counts)
+        self._parts.bucket_counters.add(report.bucket_counts)
         self._parts.services.key_uses.add(report.key_uses)
         self._parts.audit.leave_out(NOBODY, report.unaudited_count)
         self._parts.store.locations.begin_waking(report.slow_folders)

@@ -20,6 +20,7 @@ from mys3d import limits
 from mys3d.audit.log import ForwardedAudit
 from mys3d.auth.vault import Vault
 from mys3d.blobs.outside import Location
+from mys3d.duties.monitoring.bucket_counters import BucketCounters
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
@@ -101,7 +102,8 @@ class Gateway(GatewaySide):
         budget = BufferBudget(limits.gateway_budget_bytes, buffers=buffers)
         services = services_of(setup.settings, ports, budget, vault)
         self._services: Final = replace(services, access_logs=remote.RemoteAccessLogs(line))
-        self._s3: Final = S3Front(partial(dispatch, self._services), recent=self._recent)
+        self._counters: Final = BucketCounters()
+        self._s3: Final = S3Front(partial(dispatch, self._services), recent=self._recent, counters=self._counters)
         self._proxies: Final = Proxies([ip_network(each) for each in setup.proxies]) if setup.proxies else None
         config = FrontConfig("", Deadlines(), certificate)
         config.create_ssl_context()
@@ -181,5 +183,6 @@ class Gateway(GatewaySide):
                 left_out,
                 in_flight.ended_before(),
                 self._blobs.files.slow_folders(),
+                self._counters.take(),
             )
             self._front.line.tell(NodeSide.report, report)
