@@ -1,4 +1,4 @@
-"""The tab Settings of a bucket: figures, trend, compression and tags."""
+"""The tab Settings of a bucket: figures, trend, traffic, compression and tags."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -33,11 +33,13 @@ async def show(visit: Visit) -> Response:
     usage = visit.parts.calls.usage
     await usage.note_trends()
     may_count = not visitor.lacks("s3:ListBucket", bucket.name)
+    may_watch = not visitor.lacks(calls.BucketTraffic)
     return visit.show(
         "bucket.html",
         bucket=bucket,
         held=visitor.usage(bucket),
         trend=_drawn(visit, usage.trends.of(bucket.name, bucket.created_at)) if may_count else None,
+        traffic=await visitor.ask(calls.BucketTraffic(bucket.name)) if may_watch else None,
         features=features_of(visitor, bucket),
         tags=await read_to_show(visitor, bucket.name, TAGS),
         exposure=exposure_of(visitor.ports, bucket, visitor.page_budget(bucket)),

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import HANDLERS
 from mys3d.console.buckets.documents import TAGS
 from mys3d.model.names import BucketName
 from mys3d.registry import queries
@@ -83,3 +84,28 @@ async def test_who_may_list_only_a_folder_is_not_told_the_size_of_the_bucket(roo
     await root.sign_in(*await root.new_key("ann"))
     page = await root.get("objects?bucket=pictures&prefix=ann/")
     assert (page.status, "bucket-usage" in page.html, "Private" in page.text) == (200, False, False)
+
+
+async def test_traffic_is_shown_only_with_its_permission(root: Any, visitor: Any) -> None:
+    counters, bucket = root.parts.calls.bucket_counters, visitor.bucket("pictures")
+    for status in (200, 403, 404, 503):
+        counters.count(bucket.id, "GetObject", status, 250, 1_000_000)
+    figures = "Requests 4 Client errors (4xx) 2 Server errors (5xx) 1 Received 1.0 KB Sent 4.0 MB Counted since"
+    assert figures in (await root.get("bucket?name=pictures")).text
+    await root.post("create-user", name="ann")
+    await root.sign_in(*await root.new_key("ann"))
+    for name, action in (("objects", "s3:*"), ("traffic", "mys3d:BucketTraffic")):
+        policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": action, "Resource": "*"}]}
+        await visitor.ask(calls.ChangeRights("ann", attach=(name,), text=json.dumps(policy)))
+        page = await root.get("bucket?name=pictures")
+        assert (page.status, figures in page.text) == (200, name == "traffic")
+
+
+async def test_traffic_says_which_nodes_it_lacks(root: Any, visitor: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def partly(request: calls.BucketTraffic) -> calls.TrafficOfBucket:
+        return calls.TrafficOfBucket(("n1", "n2"), ("n3",), ("n4",), 1000, 61_000, 9, 0, 0, 2, 0, 0)
+
+    monkeypatch.setitem(HANDLERS, calls.BucketTraffic, partly)
+    text = (await root.get("bucket?name=pictures")).text
+    assert "Traffic Without the nodes that do not answer: n3 Without the nodes that need a newer release: n4" in text
+    assert ("Cancelled by clients 2" in text, "Counted since 1000 Complete since 61000" in text) == (True, True)
