@@ -56,8 +56,8 @@ mys3d settings write_quorum=all     # change one
 
 The `[cluster]` table of `cluster.toml` and the variables set them at the first start of a cluster only. A node that is
 later configured differently logs this and uses the value of the cluster. There are two exceptions: every start applies
-a configured `default_kms_key`, and `auto_encryption = "on"`. Three more settings have no key or variable:
-[those that nodes inherit](minio.md#what-nodes-inherit)."""
+a configured `default_kms_key`, and `auto_encryption = "on"`. Four more settings have no key or variable:
+[those that nodes inherit](minio.md#what-nodes-inherit), and [`minio_kms_fingerprint`](minio-access.md#encryption)."""
 
 # The heading and the introduction of each table of cluster.toml.
 _TABLES: Final = {
