@@ -81,9 +81,10 @@ async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
     await _check_principals(call, policy)
     if bucket.public_access is not None and bucket.public_access.block_policy and policy.is_public:
         raise S3Error("AccessDenied", Message("s3_settings.public-policy"))
-    await propose_for(
-        call, bucket, documents.put_bucket_policy(call.services.ports.registry.view(), bucket.id, policy.text)
-    )
+    view = call.services.ports.registry.view()
+    present = POLICY.of(view, bucket.id)
+    text = minio.text_to_keep(present.text if present else None, policy.text)
+    await propose_for(call, bucket, documents.put_bucket_policy(view, bucket.id, text))
     return Response(204)
 
 

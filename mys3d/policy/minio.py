@@ -135,6 +135,17 @@ def is_same_text(one: str, other: str) -> bool:
     return set(map(_essence, written_statements(one))) == set(map(_essence, written_statements(other)))
 
 
+def text_to_keep(stored: str | None, text: str) -> str:
+    """Return the stored policy if a new one, also with MinIO's meaning, only lays it out differently.
+
+    Init scripts send their policies at each start, and an import must not take that for a change. Raises PolicyFault.
+    """
+    if stored is None or not (is_minio_policy(stored) and is_minio_policy(text) and is_same_text(stored, text)):
+        return text
+    before, after = ([each.get("Sid") or "" for each in written_statements(whole)] for whole in (stored, text))
+    return stored if before == after else text
+
+
 def _essence(value: object, name: str = "") -> object:
     """A statement without what clients change when they write it again: order, Sid, and lists of one."""
     if name == "Principal" and value == EVERYONE:

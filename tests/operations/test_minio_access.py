@@ -65,3 +65,14 @@ async def test_making_a_bucket_public_does_not_lift_an_earlier_deny(owner: Any) 
     document["Statement"] += json.loads(policy("s3:GetObject"))["Statement"]
     await owner("PUT", "/photos?policy", json.dumps(document).encode())
     assert (await unsigned(owner, "/photos/k"), (await owner("DELETE", "/photos/k")).status) == (200, 403)
+
+
+async def test_the_same_policy_in_another_layout_leaves_the_stored_one(owner: Any) -> None:
+    first = policy("s3:GetObject")
+    document = json.loads(first)
+    for text in (first, json.dumps(document, indent=1).encode()):
+        await owner("PUT", "/photos?policy", text)
+    assert (await owner("GET", "/photos?policy")).body == first
+    document["Statement"][0]["Sid"] = "named"
+    await owner("PUT", "/photos?policy", json.dumps(document).encode())
+    assert json.loads((await owner("GET", "/photos?policy")).body) == document

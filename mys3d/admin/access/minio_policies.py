@@ -35,7 +35,7 @@ async def put_policy(ports: Ports, name: str, text: str) -> None:
     is_unchanged = before is not None and is_same_document(before.text, text)
     if not _is_upgraded(view) and (is_unchanged or (before is None and minio.is_built_in(name, text))):
         return  # scripts that run at each start go on working during an upgrade
-    wanted = _text_to_store(view, text)
+    wanted = minio.text_to_keep(before.text if before else None, _text_to_store(view, text))
     if name in ACTIONS and not minio.is_built_in(name, text):
         await ports.registry.scan(lambda reader: check_unused(reader, name))
     await rights.store_policy(ports, PutPolicy(name, wanted))

@@ -8,8 +8,10 @@ anyone who has the cluster key, because that key decrypts all secrets anyway.
 import base64
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
+from hmac import compare_digest
 from itertools import islice
 from typing import Any, Final
 
@@ -348,8 +350,12 @@ async def change_secret(ports: Ports, vault: Vault, access_key: AccessKey, secre
     """
     check_key(calls.CreateKey("", secret_key=secret))
     await _check_keyring(ports)
-    if _key_of_user(ports.registry.view(), access_key) is None:
+    if (key := _key_of_user(ports.registry.view(), access_key)) is None:
         raise not_found(Reason.NO_SUCH_ACCESS_KEY, access_key)
+    with suppress(Unavailable):  # a secret that cannot be opened any more is replaced
+        present, *former = vault.accepted(access_key, key.sealed_secret, ports.clock.now())
+        if not former and compare_digest(present.encode(), secret.encode()):
+            return  # init scripts do this at each start, and an import must not take it for a change
     sealed = vault.seal(access_key, secret, ports.entropy.token(NONCE_BYTES))
     await ports.registry.propose(ReplaceSecrets(vault.generation, (Replacement(access_key, b"", sealed),)))
 
