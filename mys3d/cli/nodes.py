@@ -5,6 +5,7 @@ Called by: commands that speak to a running node. Law: a file alone is not enoug
 
 import json
 import os
+import shlex
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,7 +15,7 @@ from urllib.parse import urlsplit
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.installed_service import HOW_TO_START, NAME, installed_service
 from mys3d.cli.suggestions import data_words, named_directory
-from mys3d.config.sources import NODE_FILE, state_directory
+from mys3d.config.sources import MINIO_NAME, NODE_FILE, state_directory
 from mys3d.messages import Message
 from mys3d.node.mirror_lists.finding import node_in
 from mys3d.node.ownership.local_nodes import existing_nodes
@@ -159,6 +160,8 @@ def _hint_without_directory(data: Path) -> str:
 def _hint_without_node(data: Path) -> str:
     if is_of_service(data):
         return HOW_TO_START
+    if (data / MINIO_NAME).exists() and not node_in(data):
+        return f"if a takeover is checking this volume, wait for it; otherwise: mys3d server {shlex.quote(str(data))}"
     if node_in(data):
         return f"start it: mys3d start {data_words(home_of(data))}"
     state, others = machine_state(), []

@@ -57,7 +57,7 @@ async def run_node(config: NodeConfig, *, on_ready: Ready | None = None) -> None
     await trio.to_thread.run_sync(_prepare, config)
     tell = _once(on_ready)
     while await _is_restarted(config, tell):
-        log.info("this node starts again, because someone has asked for it")
+        log.info("this node starts again")
         gc.collect()  # as in `_live`
 
 

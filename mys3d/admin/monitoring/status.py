@@ -68,12 +68,15 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
     troubles, tolerance = troubles_of(reports, problems), tolerance_of(reports)
     if to_upgrade:
         problems.append(UPGRADE.problem(nodes=", ".join(sorted(to_upgrade))))
+    is_held = takeover is not None and not takeover.is_complete  # that node serves nothing
+    serves_nothing = is_held and len(reports.members) == 1
+    is_writable = reports.standstill is None and not serves_nothing
     return ClusterStatus(
         format=FORMAT,
         cluster=ClusterName(cluster.cluster_id.hex(), cluster.region),
-        health="unavailable" if reports.standstill else "degraded" if troubles else "healthy",
-        writable=reports.standstill is None,
-        sentence=sentence_of(reports, tolerance),
+        health="unavailable" if not is_writable else "degraded" if troubles or is_held else "healthy",
+        writable=is_writable,
+        sentence=Trouble.TAKING_OVER if serves_nothing else sentence_of(reports, tolerance),
         copies=CopyCounts(reports.copies_count, away_count + sum(reports.lacking.values())),
         layout=LayoutState(layout.epoch, layout.sealed, bool(layout.target), progress),
         garbage=_garbage(reports.answers.values(), now),

@@ -9,7 +9,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.admin.calls import ImportFinding, ImportState
-from mys3d.cli.suggestions import with_data
+from mys3d.cli.suggestions import data_words, with_data
 from mys3d.messages import Message, verbatim
 from mys3d.messages.units import counted, size
 from mys3d.model.imports import Phase, TakeoverState, Verdict
@@ -69,11 +69,11 @@ def next_steps(job: ImportState | None, paused_count: int) -> Iterator[str]:
 
 def takeover_line(state: TakeoverState) -> str:
     if not state.is_complete:
-        return f"takeover of {state.path}: not complete, so S3 gets 503; see `mys3d import status`"
+        return f"takeover of {state.path}: not complete, so S3 gets 503 there"
     left = f"MinIO's objects still take about {size(state.minio_bytes)}" if state.minio_bytes else "complete"
     way_back = "; MinIO would show them as they were at the takeover" * (state.can_go_back and state.minio_bytes > 0)
-    deleting = "; to delete them: mys3d takeover delete-files" * (state.has_copied_files and state.minio_bytes > 0)
-    return f"takeover of {state.path}: {left}{way_back}{deleting}"
+    deleting = f"; to delete them, on that machine: mys3d takeover delete-files {data_words(state.path)}"
+    return f"takeover of {state.path}: {left}{way_back}{deleting * (state.has_copied_files and state.minio_bytes > 0)}"
 
 
 def source_words(job: ImportState) -> str:

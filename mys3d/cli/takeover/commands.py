@@ -83,6 +83,8 @@ def accept(data: str | None, yes: bool, dry_run: bool, as_json: bool) -> None:
             echo(line)
     if dry_run or not job.differences_count:
         return
+    if not as_json:
+        echo(with_data("to fix one later: correct its cause, stop the node, and run `mys3d takeover update`"))
     confirm(f"Serve with {counted(job.differences_count, 'difference')}?", yes)
     call(access, calls.AcceptTakeover(job.id))
     echo("accepted" if state.is_complete else "accepted: the node becomes ready in a few seconds", err=as_json)
@@ -93,7 +95,10 @@ def accept(data: str | None, yes: bool, dry_run: bool, as_json: bool) -> None:
 @click.option("--ignore", is_flag=True, help="Import nothing, and serve what this node has.")
 @plan_options
 def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_deleted: bool, ignore: bool) -> None:
-    """Let the next start import what has changed in MinIO since the takeover. Both must be stopped."""
+    """Let the next start import what has changed in MinIO since the takeover. Both must be stopped.
+
+    It also tries accepted differences again.
+    """
     if keep_deleted and ignore:
         raise click.UsageError("--keep-deleted and --ignore exclude each other")
     config, record = _stored(data)
@@ -105,8 +110,8 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
-    # What an earlier --ignore has left out is not among them either, and is imported now.
-    if not found and record.stage is Stage.COMPLETE and not (ignore or record.keeps_deleted):
+    has_left_out = bool(record.accepted_job) or record.keeps_deleted  # accepted differences, or ignored changes
+    if not (found or ignore or has_left_out) and record.stage is Stage.COMPLETE:
         echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
         return
     lines = ["changed in MinIO:", *change_lines(found)] if found else ["no further changes were found"]

@@ -258,6 +258,7 @@ class _Reporter:
             self._listed_job = job.id
             found = imports.findings(self._ports.registry.view(), 0, limits.import_findings_page_max)
             different = [each for each in found if each.verdict is Verdict.DIFFERENT]
+            different.sort(key=lambda each: recognize(each.text).is_a(*_OWN_CHANGES))  # those need no decision
             for each in different[: limits.import_examples_max]:
                 fix = str(fix_of(each.verdict, recognize(each.text)))
                 place = {"kind": each.kind, "bucket": each.bucket, "name": each.name}

@@ -156,6 +156,11 @@ def test_in_the_image_a_relative_range_finds_the_drives_that_minio_had(
     assert started[0].data == tmp_path / "disk1", "where the start is refused"
 
 
+def test_the_status_of_a_minio_volume_without_a_node_suggests_its_takeover(mys3d: Any, tmp_path: Path) -> None:
+    (tmp_path / "my data" / ".minio.sys").mkdir(parents=True)
+    assert f"mys3d server '{tmp_path}/my data'" in mys3d("status", "--data", tmp_path / "my data").stderr
+
+
 def test_the_refusal_of_a_minio_volume_names_its_import(mys3d: Any, tmp_path: Path) -> None:
     (tmp_path / "my data" / ".minio.sys").mkdir(parents=True)
     (tmp_path / "my data" / ".minio.sys" / "format.json").write_text('{"format": "xl-single", "xl": {"sets": [["a"]]}}')

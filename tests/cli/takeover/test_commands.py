@@ -3,12 +3,14 @@
 import json
 import shutil
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
 
 from tests.harness.disks import LoopDisk, NotHere
+from tests.importer.volume.real import POLICY
 from tests.importer.volume.sample import flip, unpack_sample
 from tests.takeovers import ROOT, Server, backdate, bodies_in, files_of_minio
 
@@ -32,7 +34,7 @@ def test_changes_in_minio_refuse_a_start_until_they_are_imported_or_ignored(tmp_
         for key in ("both", "replaced"):
             minio.s3.put_object(Bucket="things", Key=key, Body=b"there")
     refusal = server.refusal()
-    assert "it had 3, and has 2" in refusal and "users, groups" in refusal and "mys3d takeover update" in refusal
+    assert "3 before, 2 now" in refusal and "users, groups" in refusal and "mys3d takeover update" in refusal
     assert server.run("takeover", "update").returncode == 7, "it asks first"
     assert "ARE DELETED HERE" in server.say("takeover", "update", "--yes")
     with server.serving() as s3:
@@ -176,3 +178,37 @@ def test_an_import_from_a_minio_that_runs_on_the_emptied_volume_deletes_no_copy(
             assert bodies_in(s3, "things") == {"only": b"copy"}, refused.stdout
             assert "would delete their copies too" in refused.stderr
             server.say("import", minio.s3.meta.endpoint_url, "--keep-deleted", "--dry-run")
+
+
+def test_a_repeated_init_script_is_no_change_and_an_accepted_conflict_can_be_fixed(tmp_path: Path) -> None:
+    server = Server(tmp_path / "data")
+    script = (
+        "anonymous set download m/open/in",
+        "admin user add m bob bob-secret",
+        "admin policy create m own own.json",
+    )
+    with server.minio() as minio:
+        (minio.home / "own.json").write_text(json.dumps(POLICY, indent=2))
+        for line in ("mb m/open m/edited", *script, "admin policy attach m readwrite --user bob"):
+            minio.mc(*line.split())
+    here = replace(minio, store=replace(minio.store, url=f"http://127.0.0.1:{server.port}"))
+    with server.serving():
+        for line in (*script, "anonymous set download m/edited"):
+            here.mc(*line.split())
+    with server.minio() as minio:
+        for line in ("anonymous set none m/open/in", "admin user add m bob other-secret", "admin policy rm m own"):
+            minio.mc(*line.split())
+        for bucket in ("open", "edited"):
+            minio.s3.put_object(Bucket=bucket, Key="in/new", Body=b"new")
+    server.say("takeover", "update", "--yes")
+    with server.started():
+        server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "the conflict keeps it waiting")
+        listed = server.say("takeover", "accept", "--yes")
+        assert "bucket edited" in listed and not {"open:", "bob", "own"} & set(listed.split()), listed
+        server.wait_until_ready()
+        assert bodies_in(server.client("bob", "other-secret"), "open") == {"in/new": b"new"}
+        assert server.status_of("/open/in/new") == 403
+        server.client().delete_bucket_policy(Bucket="edited")
+    server.say("takeover", "update", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "edited") == {"in/new": b"new"}

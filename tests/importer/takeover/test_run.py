@@ -19,7 +19,9 @@ def test_unreadable_objects_keep_the_node_unready_until_their_list_is_accepted(t
         server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "the log names the command")
         probes = ("/minio/health/live", "/minio/health/ready", "/minio/health/cluster", "/plain/a-b", "/")
         assert list(map(server.status_of, probes)) == [200, 503, 503, 503, 503]
-        assert "takeover-unready" in server.say("status", "--json")
+        unready = server.run("status", "--json")
+        assert "takeover-unready" in unready.stdout and unready.returncode == 8
+        assert [json.loads(unready.stdout)[name] for name in ("health", "writable")] == ["unavailable", False]
         for words in (
             ("token",),
             ("takeover", "accept"),

@@ -33,7 +33,7 @@ async def test_each_kind_of_change_is_named(volume: Path) -> None:
     assert list(map(str, changes(before, await survey_of(volume).run()))) == [
         "the bucket locked was deleted",
         "the bucket other is new, with 1 object",
-        "objects in plain have changed: it had 5, and has 5",
+        "objects in plain were added, changed or deleted: 5 before, 5 now",
         "settings of versioned have changed",
         "users, groups, policies or access keys have changed",
     ]
