@@ -140,10 +140,20 @@ def text_to_keep(stored: str | None, text: str) -> str:
 
     Init scripts send their policies at each start, and an import must not take that for a change. Raises PolicyFault.
     """
-    if stored is None or not (is_minio_policy(stored) and is_minio_policy(text) and is_same_text(stored, text)):
+    if stored is None or not (is_minio_policy(stored) and is_minio_policy(text)):
         return text
-    before, after = ([each.get("Sid") or "" for each in written_statements(whole)] for whole in (stored, text))
-    return stored if before == after else text
+    try:
+        return stored if _labels(stored) == _labels(text) and is_same_text(stored, text) else text
+    except RecursionError:  # MinIO ignores unknown fields, however deep they are
+        return text
+
+
+def _labels(text: str) -> tuple[object, ...]:
+    """What a policy with MinIO's meaning has besides its permissions."""
+    document = _unwrapped(text)
+    fields = document if isinstance(document, dict) else {}
+    named = {name.lower(): value for name, value in fields.items() if value and name.lower() != "statement"}
+    return named, *(each.get("Sid") or "" for each in written_statements(text))
 
 
 def _essence(value: object, name: str = "") -> object:

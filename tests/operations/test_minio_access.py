@@ -73,6 +73,7 @@ async def test_the_same_policy_in_another_layout_leaves_the_stored_one(owner: An
     for text in (first, json.dumps(document, indent=1).encode()):
         await owner("PUT", "/photos?policy", text)
     assert (await owner("GET", "/photos?policy")).body == first
-    document["Statement"][0]["Sid"] = "named"
-    await owner("PUT", "/photos?policy", json.dumps(document).encode())
-    assert json.loads((await owner("GET", "/photos?policy")).body) == document
+    for place, name in ((document["Statement"][0], "Sid"), (document, "Id")):
+        place[name] = "named"
+        await owner("PUT", "/photos?policy", json.dumps(document).encode())
+        assert json.loads((await owner("GET", "/photos?policy")).body) == document

@@ -69,7 +69,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
     if to_upgrade:
         problems.append(UPGRADE.problem(nodes=", ".join(sorted(to_upgrade))))
     is_held = takeover is not None and not takeover.is_complete  # that node serves nothing
-    serves_nothing = is_held and len(reports.members) == 1
+    serves_nothing = is_held and ports.takeover().state is not None
     is_writable = reports.standstill is None and not serves_nothing
     return ClusterStatus(
         format=FORMAT,

@@ -110,12 +110,16 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
-    has_left_out = bool(record.accepted_job) or record.keeps_deleted  # accepted differences, or ignored changes
-    if not (found or ignore or has_left_out) and record.stage is Stage.COMPLETE:
+    # Once the files are deleted, `import finish` may have dropped the records of what was deleted here.
+    may_have_forgotten = record.deletion is Deletion.ENDED
+    retries = bool(record.accepted_job or record.keeps_deleted) and not may_have_forgotten
+    if not (found or ignore or retries) and record.stage is Stage.COMPLETE:
         echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
         return
     lines = ["changed in MinIO:", *change_lines(found)] if found else ["no further changes were found"]
     lines += _effects(contents.totals.left_out_keys, ignore=ignore, keeps_deleted=keeps_deleted)
+    if may_have_forgotten and not ignore:
+        lines.append("after `import finish`, users, settings and objects that were deleted only here COME BACK")
     echo_result({"changes": list(map(str, found))}, as_json, *lines)
     if dry_run:
         return
