@@ -7,7 +7,6 @@ access key of root may do what root may; here root has one key, so others belong
 Only root sees and changes it.
 """
 
-import json
 from itertools import islice
 from typing import Final
 
@@ -20,12 +19,12 @@ from mys3d.minio.calls import Desk
 from mys3d.model.access import DISABLED, Rights, User, is_scoped
 from mys3d.model.access import ROOTS as ROOTS
 from mys3d.model.names import UserId
+from mys3d.policy.ready_made import DENIAL
 from mys3d.ports import ObjectPorts, Ports
 from mys3d.registry import queries
 from mys3d.registry.rights import READY_MADE, named, of_group, of_user
 from mys3d.registry.transaction import Reader
 
-DENIAL: Final = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "*", "Resource": "*"}]})
 _NONE: Final = Rights(0, 0)
 
 

@@ -20,24 +20,11 @@ from mys3d.registry import commands, queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.s3 import cors, uri, xml
+from mys3d.s3.cors import CORSConfiguration
 from mys3d.s3.message import Request, Response
 from mys3d.s3.router import resource_type
-from mys3d.s3.schema import Element
 from mys3d.s3.table import Uri, XmlBody, operation
 from mys3d.s3.uri import Target
-
-
-class CORSRule(msgspec.Struct, frozen=True):
-    methods: Annotated[tuple[str, ...], Element("AllowedMethod")]
-    origins: Annotated[tuple[str, ...], Element("AllowedOrigin")]
-    headers: Annotated[tuple[str, ...], Element("AllowedHeader")] = ()
-    exposed: Annotated[tuple[str, ...], Element("ExposeHeader")] = ()
-    max_age_seconds: Annotated[int | None, Element("MaxAgeSeconds")] = None
-    id: Annotated[str, Element("ID")] = ""
-
-
-class CORSConfiguration(msgspec.Struct, frozen=True):
-    rules: Annotated[tuple[CORSRule, ...], Element("CORSRule")]
 
 
 class PutBucketCors(msgspec.Struct, frozen=True):
@@ -47,30 +34,8 @@ class PutBucketCors(msgspec.Struct, frozen=True):
 
 @operation("PUT", "/{Bucket}?cors", PutBucketCors, action="s3:PutBucketCORS")
 async def put_bucket_cors(call: Call, request: PutBucketCors) -> Response:
-    await _set(call, request.bucket, rules_of(request.configuration))
+    await _set(call, request.bucket, cors.rules_of(request.configuration))
     return Response(200)
-
-
-def rules_of(configuration: CORSConfiguration) -> tuple[CorsRule, ...]:
-    """Raises S3Error."""
-    rules = tuple(map(_rule, configuration.rules))
-    cors.check(rules)
-    return rules
-
-
-def _rule(request: CORSRule) -> CorsRule:
-    return CorsRule(
-        _stripped(request.methods),
-        _stripped(request.origins),
-        _stripped(request.headers),
-        _stripped(request.exposed),
-        request.max_age_seconds,
-        request.id,
-    )
-
-
-def _stripped(texts: tuple[str, ...]) -> tuple[str, ...]:
-    return tuple(text.strip() for text in texts)
 
 
 class GetBucketCors(msgspec.Struct, frozen=True):

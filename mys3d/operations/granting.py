@@ -6,20 +6,18 @@ resources and grants that allow. Other ways to narrow it, such as rewriting a pa
 (docs/access/permissions.md).
 """
 
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Sequence
 from typing import Final
 
 from mys3d.api.restrictions import ToBucket
 from mys3d.model.acl import Grants, Permission
 from mys3d.model.names import BucketName, UserId
 from mys3d.operations.answers import arn_of
-from mys3d.policy.coverage import Access, access_in, whole_bucket
+from mys3d.policy.coverage import Access, access_in, not_in, whole_bucket
 from mys3d.policy.decide import OF_BUCKETS, OF_VERSIONS
 from mys3d.policy.language import Statement
 from mys3d.policy.of_buckets import OF_OBJECTS as ON_OBJECTS
-from mys3d.policy.wildcards import MANY, Pattern
+from mys3d.policy.wildcards import MANY
 
 _ADMINISTERING: Final = (Permission.WRITE_ACP, Permission.FULL_CONTROL)
 
@@ -30,26 +28,8 @@ def everything_in(bucket: BucketName) -> ToBucket:
 
 def by_policy(bucket: BucketName, before: Sequence[Statement], after: Sequence[Statement]) -> ToBucket:
     """What is newly allowed, and what is no longer denied."""
-    opened = [*_not_in(after, before, is_deny=False), *_not_in(before, after, is_deny=True)]
+    opened = [*not_in(after, before, is_deny=False), *not_in(before, after, is_deny=True)]
     return ToBucket(arn_of(bucket), access_in(opened, arn_of(bucket)))
-
-
-def _not_in(found: Sequence[Statement], others: Sequence[Statement], *, is_deny: bool) -> Iterator[Statement]:
-    """The statements of one effect that say more than each of the others, which may list more actions and resources."""
-    alike: defaultdict[Statement, list[tuple[frozenset[str], frozenset[Pattern]]]] = defaultdict(list)
-    for each in others:
-        alike[_without_lists(each)].append((frozenset(each.actions), frozenset(each.resources)))
-    for each in found:
-        actions, resources = frozenset(each.actions), frozenset(each.resources)
-        if each.is_deny == is_deny and not any(actions <= a and resources <= r for a, r in alike[_without_lists(each)]):
-            yield each
-
-
-def _without_lists(statement: Statement) -> Statement:
-    """Lists of exceptions stay: a shorter one says more."""
-    actions = statement.actions if statement.is_not_actions else ()
-    resources = statement.resources if statement.is_not_resources else ()
-    return replace(statement, name="", actions=actions, resources=resources, keys=frozenset(), written_at=None)
 
 
 def by_bucket_acl(bucket: BucketName, owner: UserId, before: Grants, after: Grants) -> ToBucket:

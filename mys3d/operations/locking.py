@@ -5,7 +5,6 @@ rights are checked that it needs beside its own.
 Source: S3 API, PutObjectLockConfiguration, PutObjectRetention, PutObjectLegalHold; S3 User Guide, "Object Lock".
 """
 
-import re
 from typing import Annotated, Final, Protocol
 
 import msgspec
@@ -16,7 +15,7 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.cluster_time import is_gap
-from mys3d.model.locks import Lock, LockRules, Mode
+from mys3d.model.locks import Lock, Mode
 from mys3d.model.names import Instant
 from mys3d.model.objects import Version
 from mys3d.operations.answers import XML_TYPE
@@ -36,37 +35,14 @@ from mys3d.registry.buckets import unset_hold
 from mys3d.registry.commands import LockBucket, LockVersion
 from mys3d.s3 import dates, version_ids, xml
 from mys3d.s3.message import Response
+from mys3d.s3.object_lock import EventHoldDuration, ObjectLockConfiguration, mode_of, rules_of
 from mys3d.s3.schema import Element
 from mys3d.s3.table import Header, Query, Uri, XmlBody, operation
 
-_NUMBER: Final = re.compile(r"-?[0-9]{1,9}")
 _HEADERS: Final = "x-amz-object-lock-"
 _ON: Final = "ON"
 _OFF: Final = "OFF"
 _NOT_LOCKABLE: Final = Message("s3.not-lockable")
-
-
-class EventHoldDuration(msgspec.Struct, frozen=True):
-    """LIMIT: how long an object stays after an event. It is refused: no event ends a hold here."""
-
-    days: Annotated[str | None, Element("Days")] = None
-    years: Annotated[str | None, Element("Years")] = None
-
-
-class DefaultRetention(msgspec.Struct, frozen=True):
-    mode: Annotated[str, Element("Mode")] = ""
-    days: Annotated[str | None, Element("Days")] = None
-    years: Annotated[str | None, Element("Years")] = None
-    event_hold: Annotated[EventHoldDuration | None, Element("DefaultEventHold")] = None
-
-
-class ObjectLockRule(msgspec.Struct, frozen=True):
-    retention: Annotated[DefaultRetention | None, Element("DefaultRetention")] = None
-
-
-class ObjectLockConfiguration(msgspec.Struct, frozen=True):
-    enabled: Annotated[str, Element("ObjectLockEnabled")] = ""
-    rule: Annotated[ObjectLockRule | None, Element("Rule")] = None
 
 
 class PutObjectLockConfiguration(msgspec.Struct, frozen=True):
@@ -87,43 +63,6 @@ async def put_object_lock_configuration(call: Call, request: PutObjectLockConfig
             raise
         raise S3Error("InvalidBucketState", Message("s3_settings.lock-without-versioning")) from refusal
     return Response(200)
-
-
-def rules_of(request: ObjectLockConfiguration) -> LockRules:
-    """Raises S3Error MalformedXML, InvalidRetentionPeriod."""
-    if request.enabled != "Enabled":
-        raise S3Error("MalformedXML")
-    retention = None if request.rule is None else request.rule.retention
-    if request.rule is None:
-        return LockRules()
-    if retention is None or (retention.days is None) == (retention.years is None):
-        raise S3Error("MalformedXML")
-    if retention.event_hold is not None:
-        raise S3Error("NotImplemented", Message("s3_settings.default-event-hold"))
-    mode = _mode_of(retention.mode)
-    days, years = _period_of(retention.days), _period_of(retention.years)
-    if days + 365 * years > limits.retention_days_max:
-        raise S3Error("InvalidRetentionPeriod", Message("s3_settings.retention-too-long"))
-    return LockRules(mode, days, years)
-
-
-def _period_of(text: str | None) -> int:
-    """Raises S3Error InvalidRetentionPeriod, MalformedXML."""
-    if text is None:
-        return 0
-    if _NUMBER.fullmatch(text.strip()) is None:
-        raise S3Error("MalformedXML")
-    if int(text) <= 0:
-        raise S3Error("InvalidRetentionPeriod")
-    return int(text)
-
-
-def _mode_of(text: str) -> Mode:
-    """Raises S3Error MalformedXML."""
-    try:
-        return Mode(text)
-    except ValueError as error:
-        raise S3Error("MalformedXML") from error
 
 
 class GetObjectLockConfiguration(msgspec.Struct, frozen=True):
@@ -165,7 +104,7 @@ async def put_object_retention(call: Call, request: PutObjectRetention) -> Respo
     if request.retention.event_hold or request.retention.event_hold_duration is not None:
         raise S3Error("NotImplemented", "EventHold is not implemented: a legal hold has no end either.")
     if request.retention != Retention():
-        retention = Lock(_mode_of(request.retention.mode), _moment(call, request.retention.until))
+        retention = Lock(mode_of(request.retention.mode), _moment(call, request.retention.until))
     said = (
         {} if retention.mode is None else {"mode": retention.mode.value, "retain-until-date": request.retention.until}
     )

@@ -24,7 +24,6 @@ from mys3d.operations.call import Call, bucket_known
 from mys3d.operations.dispatch import S3Exchange, headers_of
 from mys3d.operations.payload import Payload
 from mys3d.operations.storing import REDIRECT
-from mys3d.operations.website import WEBSITE
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.facts import Context
 from mys3d.ports import Event
@@ -32,7 +31,7 @@ from mys3d.s3 import errors, message, promises, uri, website
 from mys3d.s3.message import BodySource, Request, Response
 from mys3d.s3.table import TABLE, Wire, bind
 from mys3d.s3.uri import Target
-from mys3d.s3.website import WebsiteConfiguration
+from mys3d.s3.website import WEBSITE, WebsiteConfiguration
 
 Serve = Callable[[Request, BodySource], Awaitable[Response]]
 _METHODS: Final[Mapping[str, str]] = {"GET": "WebsiteGetObject", "HEAD": "WebsiteHeadObject"}

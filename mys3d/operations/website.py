@@ -4,7 +4,7 @@ Source: S3 API, PutBucketWebsite, GetBucketWebsite, DeleteBucketWebsite.
 Law: it takes effect on the host names of websites alone (`sites`), and changes no answer to an S3 client.
 """
 
-from typing import Annotated, Final
+from typing import Annotated
 
 import msgspec
 
@@ -12,13 +12,10 @@ from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
-from mys3d.registry.documents import Document
 from mys3d.s3 import schema, website, xml
 from mys3d.s3.message import Response
 from mys3d.s3.table import Uri, XmlBody, operation
-from mys3d.s3.website import WebsiteConfiguration
-
-WEBSITE: Final = Document("website", WebsiteConfiguration)
+from mys3d.s3.website import WEBSITE, WebsiteConfiguration
 
 
 class PutBucketWebsite(msgspec.Struct, frozen=True):

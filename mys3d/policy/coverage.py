@@ -4,7 +4,9 @@ Law: the answer errs on one side only. True means that every request which is gr
 conditions say; what is too intricate or too long to compare counts as not covered.
 """
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Final, NamedTuple
 
 from mys3d import limits
@@ -130,3 +132,21 @@ def _may_overlap(one: str, other: str) -> bool:
 
 def _beginning(pattern: str) -> str:
     return pattern.partition(MANY)[0].partition(ONE)[0]
+
+
+def not_in(found: Sequence[Statement], others: Sequence[Statement], *, is_deny: bool) -> Iterator[Statement]:
+    """The statements of one effect that say more than each of the others, which may list more actions and resources."""
+    alike: defaultdict[Statement, list[tuple[frozenset[str], frozenset[Pattern]]]] = defaultdict(list)
+    for each in others:
+        alike[_without_lists(each)].append((frozenset(each.actions), frozenset(each.resources)))
+    for each in found:
+        actions, resources = frozenset(each.actions), frozenset(each.resources)
+        if each.is_deny == is_deny and not any(actions <= a and resources <= r for a, r in alike[_without_lists(each)]):
+            yield each
+
+
+def _without_lists(statement: Statement) -> Statement:
+    """Lists of exceptions stay: a shorter one says more."""
+    actions = statement.actions if statement.is_not_actions else ()
+    resources = statement.resources if statement.is_not_resources else ()
+    return replace(statement, name="", actions=actions, resources=resources, keys=frozenset(), written_at=None)

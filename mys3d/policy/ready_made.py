@@ -49,6 +49,8 @@ ACTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "readwrite": ("s3:*",),
     "writeonly": ("s3:PutObject",),
 }
+# The text of the inline policy `model.access.DISABLED`.
+DENIAL: Final = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "*", "Resource": "*"}]})
 
 
 def text_of(name: str, buckets: Sequence[str] = ()) -> str:

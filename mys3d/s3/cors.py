@@ -7,13 +7,16 @@ Source: S3 User Guide, "Using cross-origin resource sharing (CORS)"; S3 API, Put
 
 import re
 from collections.abc import Sequence
-from typing import Final
+from typing import Annotated, Final
+
+import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.messages import Message
 from mys3d.model.cors import CorsRule
 from mys3d.s3.message import CONTROL
+from mys3d.s3.schema import Element
 
 BUCKET: Final = "BUCKET"  # the resource that has rules, as errors name it
 METHODS: Final = ("GET", "PUT", "POST", "DELETE", "HEAD")  # S3 API, CORSRule, AllowedMethod
@@ -30,6 +33,41 @@ _NOT_ALLOWED: Final = (
 )  # Amazon's words, with their misspelling: people search for them, and the tests of minio-go compare them
 
 Headers = list[tuple[bytes, bytes]]
+
+
+class CORSRule(msgspec.Struct, frozen=True):
+    methods: Annotated[tuple[str, ...], Element("AllowedMethod")]
+    origins: Annotated[tuple[str, ...], Element("AllowedOrigin")]
+    headers: Annotated[tuple[str, ...], Element("AllowedHeader")] = ()
+    exposed: Annotated[tuple[str, ...], Element("ExposeHeader")] = ()
+    max_age_seconds: Annotated[int | None, Element("MaxAgeSeconds")] = None
+    id: Annotated[str, Element("ID")] = ""
+
+
+class CORSConfiguration(msgspec.Struct, frozen=True):
+    rules: Annotated[tuple[CORSRule, ...], Element("CORSRule")]
+
+
+def rules_of(configuration: CORSConfiguration) -> tuple[CorsRule, ...]:
+    """Raises S3Error."""
+    rules = tuple(map(_rule, configuration.rules))
+    check(rules)
+    return rules
+
+
+def _rule(request: CORSRule) -> CorsRule:
+    return CorsRule(
+        _stripped(request.methods),
+        _stripped(request.origins),
+        _stripped(request.headers),
+        _stripped(request.exposed),
+        request.max_age_seconds,
+        request.id,
+    )
+
+
+def _stripped(texts: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(text.strip() for text in texts)
 
 
 def check(rules: Sequence[CorsRule]) -> None:

@@ -16,6 +16,7 @@ import msgspec
 from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.messages import Message
+from mys3d.registry.documents import Document
 from mys3d.s3 import uri
 from mys3d.s3.schema import Element
 
@@ -65,6 +66,9 @@ class WebsiteConfiguration(msgspec.Struct, frozen=True):
     index: Annotated[IndexDocument | None, Element("IndexDocument")] = None
     all_to: Annotated[RedirectAllRequestsTo | None, Element("RedirectAllRequestsTo")] = None
     routing: Annotated[RoutingRules | None, Element("RoutingRules")] = None
+
+
+WEBSITE: Final = Document("website", WebsiteConfiguration)
 
 
 def check(wanted: WebsiteConfiguration) -> None:

@@ -8,9 +8,8 @@ import msgspec
 
 from mys3d.config.cluster_settings import MinioHabits
 from mys3d.config.minio_compatibility import Compatibility
-from mys3d.minio.account import DENIAL
 from mys3d.model.access import DISABLED
-from mys3d.policy.ready_made import text_of
+from mys3d.policy.ready_made import DENIAL, text_of
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import ChangeSettings
 from tests.iam.conftest import ROOT, Caller, Make, assume, caller_within, refused, trust, within

@@ -34,8 +34,8 @@ from mys3d.console.frame.forms import FieldError
 from mys3d.console.frame.visit import Visit, page
 from mys3d.errors import Rejected, S3Error, Unavailable, message_of
 from mys3d.messages import Message
-from mys3d.minio.account import DENIAL
 from mys3d.model.access import DISABLED, ROOTS, is_scoped
+from mys3d.policy.ready_made import DENIAL
 from mys3d.registry import queries
 
 _RESERVED: Final = frozenset(("root", "anonymous", ROOTS))

@@ -16,7 +16,7 @@ from mys3d.admin.access.users import check_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.messages import Message
-from mys3d.minio.account import DENIAL, ROOTS
+from mys3d.minio.account import ROOTS
 from mys3d.minio.migration.buckets import is_root
 from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, left_out, pending_text
 from mys3d.minio.migration.iam_export import Export, ServiceAccount
@@ -24,6 +24,7 @@ from mys3d.model.access import Credential, User, is_minio_policy
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.policy import minio
 from mys3d.policy.language import PolicyFault
+from mys3d.policy.ready_made import DENIAL
 from mys3d.ports import Entropy
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeKey, CreateKey, DeleteKey

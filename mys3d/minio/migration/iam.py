@@ -15,7 +15,7 @@ from mys3d.admin.access.rights import NONE
 from mys3d.auth.vault import Vault
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.messages import Message
-from mys3d.minio.account import DENIAL, ROOTS, groups_of, is_enabled, rights_of
+from mys3d.minio.account import ROOTS, groups_of, is_enabled, rights_of
 from mys3d.minio.migration.access_keys import Keys
 from mys3d.minio.migration.adoption import Adoption, is_plain
 from mys3d.minio.migration.buckets import is_root, root_of
@@ -25,7 +25,7 @@ from mys3d.model.access import DISABLED, Rights, User, is_minio_policy, is_scope
 from mys3d.model.names import UserId
 from mys3d.policy import minio
 from mys3d.policy.language import PolicyFault
-from mys3d.policy.ready_made import ACTIONS
+from mys3d.policy.ready_made import ACTIONS, DENIAL
 from mys3d.ports import Entropy
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateUser, DeleteUser, PutPolicy, SetRights

@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.admin.buckets.settings import STORED
 from mys3d.errors import S3Error
 from mys3d.messages import Message
 from mys3d.minio.migration import policies, rules
@@ -22,17 +23,12 @@ from mys3d.model.events import Rules
 from mys3d.model.imports import BucketSetup
 from mys3d.model.names import BucketId
 from mys3d.model.usage import Quota
-from mys3d.operations import acls, cors, default_encryption, locking, tagging
-from mys3d.operations.website import WEBSITE
-from mys3d.registry import commands, counters, queries
-from mys3d.registry.documents import POLICY, BucketPolicy, Document
-from mys3d.registry.encryption import ENCRYPTION
-from mys3d.registry.events import NOTIFICATION
+from mys3d.operations import acls, tagging
+from mys3d.registry.documents import BucketPolicy
 from mys3d.registry.import_steps import ItemChange
-from mys3d.registry.lifecycle import LIFECYCLE
 from mys3d.registry.transaction import Reader
 from mys3d.runtime.decoding import analyse
-from mys3d.s3 import schema, website
+from mys3d.s3 import cors, default_encryption, object_lock, schema, website
 from mys3d.s3.schema import Element
 
 Parsed = tuple[Any, list[Message]]  # the value, or None; and sentences about what was left out
@@ -88,13 +84,13 @@ def _versioning(document: bytes, _: BucketSetup) -> Parsed:
 
 
 def _lock(document: bytes, _: BucketSetup) -> Parsed:
-    given = schema.read(locking.ObjectLockConfiguration, "ObjectLockConfiguration", document)
+    given = schema.read(object_lock.ObjectLockConfiguration, "ObjectLockConfiguration", document)
     if not given.enabled:
         return None, []
     try:
-        return locking.rules_of(given), []
+        return object_lock.rules_of(given), []
     except S3Error as error:  # the objects still need their locks
-        without = locking.rules_of(locking.ObjectLockConfiguration(given.enabled))
+        without = object_lock.rules_of(object_lock.ObjectLockConfiguration(given.enabled))
         return without, [Message("migration.retention-invalid", why=rules.reason_of(error))]
 
 
@@ -137,78 +133,35 @@ def _policy(document: bytes, setup: BucketSetup) -> Parsed:
     return translated, list(translated.omitted)
 
 
-def _quota_here(reader: Reader, bucket: Bucket) -> Quota | None:
-    counted = counters.counters(reader, bucket.id)
-    return None if counted is None else counted.quota
-
-
-def _document(
-    title: Message, action: str, kind: Document[Any], parse: Callable[[bytes, BucketSetup], Parsed]
-) -> Setting:
-    return Setting(
-        title,
-        action,
-        lambda reader, bucket: kind.of(reader, bucket.id),
-        lambda bucket, value: kind.drop(bucket) if value is None else kind.put(bucket, value),
-        parse,
-    )
+def _setting(
+    name: str, title: Message, action: str, parse: Callable[[bytes, BucketSetup], Parsed]
+) -> dict[str, Setting]:
+    return {name: Setting(title, action, *STORED[name], parse)}
 
 
 # In the order in which they are written.
 SETTINGS: Final[Mapping[str, Setting]] = {
-    "versioning": Setting(
-        Message("migration.the-versioning"),
-        "s3:PutBucketVersioning",
-        lambda _, bucket: bucket.versioning or None,
-        commands.SetVersioning,
-        _versioning,
-    ),
-    "object-lock": Setting(
-        Message("migration.the-lock"),
-        "s3:PutBucketObjectLockConfiguration",
-        lambda _, bucket: bucket.lock,
-        commands.LockBucket,
-        _lock,
-    ),
-    "encryption": _document(
-        Message("migration.the-encryption"), "s3:PutEncryptionConfiguration", ENCRYPTION, _encryption
-    ),
-    _BLOCK: Setting(
-        Message("migration.the-access-block"),
-        "s3:PutBucketPublicAccessBlock",
-        lambda _, bucket: bucket.public_access,
-        commands.BlockPublicAccess,
-        _block,
-    ),
-    "policy": _document(Message("migration.the-bucket-policy"), "s3:PutBucketPolicy", POLICY, _policy),
-    "quota": Setting(Message("migration.the-quota"), "admin:SetBucketQuota", _quota_here, commands.LimitBucket, _quota),
-    "lifecycle": _document(
+    **_setting("versioning", Message("migration.the-versioning"), "s3:PutBucketVersioning", _versioning),
+    **_setting("object-lock", Message("migration.the-lock"), "s3:PutBucketObjectLockConfiguration", _lock),
+    **_setting("encryption", Message("migration.the-encryption"), "s3:PutEncryptionConfiguration", _encryption),
+    **_setting(_BLOCK, Message("migration.the-access-block"), "s3:PutBucketPublicAccessBlock", _block),
+    **_setting("policy", Message("migration.the-bucket-policy"), "s3:PutBucketPolicy", _policy),
+    **_setting("quota", Message("migration.the-quota"), "admin:SetBucketQuota", _quota),
+    **_setting(
+        "lifecycle",
         Message("migration.the-lifecycle"),
         "s3:PutLifecycleConfiguration",
-        LIFECYCLE,
         lambda document, setup: rules.lifecycle_of(document, is_minio=setup.is_minio),
     ),
-    "cors": Setting(
-        Message("migration.the-cors"),
-        "s3:PutBucketCORS",
-        lambda reader, bucket: queries.cors(reader, bucket.id) or None,
-        lambda bucket, value: commands.SetCors(bucket, value or ()),
-        _cors,
-    ),
-    "tagging": Setting(
-        Message("migration.the-tags"),
-        "s3:PutBucketTagging",
-        lambda _, bucket: bucket.configuration.tags or None,
-        lambda bucket, value: commands.TagBucket(bucket, value or ()),
-        _tags,
-    ),
-    "notification": _document(
+    **_setting("cors", Message("migration.the-cors"), "s3:PutBucketCORS", _cors),
+    **_setting("tagging", Message("migration.the-tags"), "s3:PutBucketTagging", _tags),
+    **_setting(
+        "notification",
         Message("migration.the-events"),
         "s3:PutBucketNotification",
-        NOTIFICATION,
         lambda document, _: rules.events_of(document),
     ),
-    "website": _document(Message("migration.the-website"), "s3:PutBucketWebsite", WEBSITE, _website),
+    **_setting("website", Message("migration.the-website"), "s3:PutBucketWebsite", _website),
 }
 
 # Settings that are never imported: an element that shows that a bucket has one, and the reason.
