@@ -9,6 +9,7 @@ from typing import Final
 
 from mys3d.ports import AppliedEntry
 from mys3d.registry.commands import Command
+from mys3d.registry.declared import ApplyDeclared
 
 Listener = Callable[[Sequence[AppliedEntry]], None]
 
@@ -26,7 +27,14 @@ class Subscribers:
     def notify(self, entries: Sequence[AppliedEntry]) -> None:
         if not entries:
             return
-        applied = {type(entry.command) for entry in entries}
+        applied: set[type[object]] = {type(entry.command) for entry in entries}
+        if ApplyDeclared in applied:  # it counts as the commands that it carries
+            applied |= {
+                type(change)
+                for entry in entries
+                if isinstance(entry.command, ApplyDeclared)
+                for change in entry.command.changes
+            }
         for listener, kinds in self._all:
             if kinds is None or not kinds.isdisjoint(applied):
                 listener(entries)

@@ -251,10 +251,20 @@ crumbs_bytes: Final = 4 * KIB  # How much is received at once of a body whose ch
 # By how much the cost of HTTP chunks may exceed their payload: 1,800 chunks of one byte.
 chunk_overhead_bytes_max: Final = 64 * KIB
 admin_body_bytes_max: Final = 64 * KIB  # The body size of requests to health and admin routes.
-# Errors shown for one file of `mys3d apply`. Finding the line of one in the longest file takes 0.1 s.
+# Errors shown for one file of `mys3d apply`. Finding the line of one in the longest file takes 0.4 s.
 declared_faults_max: Final = 20
 # The size of a file of `mys3d apply`, and what it sends: quoted in JSON it may double.
-declared_bytes_max: Final = 30 * KIB
+declared_bytes_max: Final = 120 * KIB
+apply_body_bytes_max: Final = 256 * KIB  # The body size of the admin call `apply`, which carries such a file.
+declared_acknowledgements_max: Final = 3_000  # Acknowledgements in a managed file: one for each entry.
+declared_attempts_max: Final = 10  # Attempts of a managed file, and of each step, while others change the same things.
+# Users and keys that were removed from a managed file and deleted, and still need an acknowledgement to come back.
+declared_removed_max: Final = 10_000
+declared_secrets_max: Final = 8  # Latest secrets of a key. A managed file needs an acknowledgement to return to one.
+declared_unfinished_seconds: Final = 300  # How long a revision of a managed file may take before `status` warns.
+declared_review_seconds: Final = (
+    60.0  # How often a node reads its file again while `status` says that it was not applied.
+)
 profile_response_bytes_max: Final = 256 * MIB  # The largest response that a command reads through a profile.
 undo_comparisons_max: Final = 50  # Calls in which `mys3d undo` compares a bucket with its snapshots.
 # How often a node looks whether it needs ISA-L. A plan for shards that arrives with a snapshot wakes no duty.

@@ -42,6 +42,7 @@ from mys3d.registry.codec import FORMAT, encode
 from mys3d.registry.coding_plans import DropCodingPlan, ReportShards, SetCodingGoal, SetCodingPlan
 from mys3d.registry.comparing import CompareRows, CondemnRows
 from mys3d.registry.compression import SetCompression
+from mys3d.registry.declared import ApplyDeclared, BeginRevision
 from mys3d.registry.deleted_buckets import PurgeBucket
 from mys3d.registry.dropped_events import AcknowledgeDropped
 from mys3d.registry.encryption import RewrapVersion
@@ -265,6 +266,8 @@ Command = (
     | ConfirmTime
     | CompareRows
     | CondemnRows
+    | BeginRevision
+    | ApplyDeclared
 )
 
 
@@ -312,12 +315,14 @@ __all__ = [
     "AdvanceRestore",
     "AppendObject",
     "Appending",
+    "ApplyDeclared",
     "ApplyImportSteps",
     "ApplyPendingSchedule",
     "BeginHistory",
     "BeginImport",
     "BeginLayout",
     "BeginRestore",
+    "BeginRevision",
     "BlockPublicAccess",
     "BumpGcEpoch",
     "CancelImport",

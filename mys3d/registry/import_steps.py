@@ -151,5 +151,7 @@ def _setting(reader: Reader, item: Item) -> object:
         "object-lock": bucket.lock,
         "tagging": bucket.configuration.tags,
         "publicAccessBlock": bucket.public_access,
+        "trash": bucket.trash_days,
+        "compression": bucket.compresses,
     }
     return in_row[item.kind] if item.kind in in_row else buckets.document(reader, bucket.id, item.kind)

@@ -17,6 +17,7 @@ from mys3d.registry import (
     carried,
     cluster,
     coding_plans,
+    declared,
     deleted_buckets,
     encryption_keys,
     entries,
@@ -52,7 +53,7 @@ from mys3d.registry.transaction import Reader
 _SINGLES: Final = (
     keys.APPLIED, keys.CLUSTER, keys.GC_EPOCH, keys.GC_HOLD, keys.HOMES, keys.KEYRING, keys.LAYOUT, keys.NOW,
     keys.VOTERS, keys.CARRIED_QUEUE, keys.SINGLE_MACHINE, keys.OPEN_LIST, keys.CODING_TABLES, keys.CODING_STATE,
-    keys.CODED_TOTALS, keys.TIMELINE, keys.HISTORY,
+    keys.CODED_TOTALS, keys.TIMELINE, keys.HISTORY, keys.MANAGED,
 )  # fmt: skip
 _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.BODIES: 9,
@@ -89,7 +90,7 @@ _NAMED: Final = (
     keys.POLICIES, keys.POLICY_USES, keys.RIGHTS, keys.USER_BUCKETS, keys.USER_KEYS, keys.USER_NAMES, keys.USERS,
     keys.SET_ASIDE, keys.TRASH, keys.TRASH_QUEUE, keys.USER_COUNTERS,
     keys.REPLICATION_LINKS, keys.SINGLE_COPIES, keys.SNAPSHOTS, keys.SAVED, keys.RESTORES,
-    keys.IMPORTS, keys.IMPORTED, keys.LINKS,
+    keys.IMPORTS, keys.IMPORTED, keys.LINKS, keys.DECLARED,
 )  # fmt: skip
 
 
@@ -142,6 +143,7 @@ def _all(reader: Reader) -> Iterator[str]:
         accounts.check_accounts,
         passwords.check_passwords,
         import_marks.check_marks,
+        declared.check_declared,
         sign_outs.check_sign_outs,
         replication.check_replication,
         outbox.check_outbox,

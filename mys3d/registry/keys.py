@@ -104,6 +104,8 @@ IMPORT_MARKS: Final = b"*"
 CODING_TABLES: Final = b"+"
 CODING_STATE: Final = b"-"
 CODED_TOTALS: Final = b"/"
+MANAGED: Final = b"?"
+DECLARED: Final = b";"
 
 # Laid out in docs/formats/registry.md for operations that come later; no row of them exists yet.
 STAGED: Final = b"j"

@@ -31,7 +31,15 @@ from mys3d.model.names import BucketId
 from mys3d.model.targets import Kind, Target
 from mys3d.ports import AppliedEntry, Ports, Publisher
 from mys3d.registry import dropped_events, histories, members, outbox, queries, targets
-from mys3d.registry.commands import DropChanges, DropRefused, NoteTrouble, PutTarget, RemoveTarget, ResumeTargets
+from mys3d.registry.commands import (
+    ApplyDeclared,
+    DropChanges,
+    DropRefused,
+    NoteTrouble,
+    PutTarget,
+    RemoveTarget,
+    ResumeTargets,
+)
 from mys3d.registry.events import queue_of
 from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
@@ -78,7 +86,7 @@ class Events:
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         has_events = False
         for entry in entries:
-            if isinstance(entry.command, (PutTarget, RemoveTarget, ResumeTargets)):
+            if isinstance(entry.command, (PutTarget, RemoveTarget, ResumeTargets, ApplyDeclared)):
                 self._wake()
             for change in entry.effects.changes:
                 has_events |= change.is_event

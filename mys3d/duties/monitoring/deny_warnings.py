@@ -19,6 +19,7 @@ from mys3d.policy.stored import stored
 from mys3d.registry import buckets, queries, rights
 from mys3d.registry.buckets import PutDocument
 from mys3d.registry.commands import (
+    ApplyDeclared,
     ApplyImportSteps,
     ChangeKey,
     CreateKey,
@@ -31,7 +32,17 @@ from mys3d.registry.documents import POLICY
 from mys3d.registry.transaction import Reader
 
 _BUCKET, _NAMED, _RIGHTS, _KEY = "bprk"
-COMMANDS: Final = (ApplyImportSteps, ChangeKey, CreateKey, PutDocument, PutPolicy, RenameGroup, SetRights, UndoBucket)
+COMMANDS: Final = (
+    ApplyDeclared,
+    ApplyImportSteps,
+    ChangeKey,
+    CreateKey,
+    PutDocument,
+    PutPolicy,
+    RenameGroup,
+    SetRights,
+    UndoBucket,
+)
 
 
 def _template(name: str, text: str) -> Template:
@@ -47,6 +58,8 @@ OF_KEY: Final = _template("deny-ineffective-of-key", "service_problems.deny-inef
 
 def holders_changed_by(command: object) -> list[str]:
     match command:
+        case ApplyDeclared():
+            return [each for change in command.changes for each in holders_changed_by(change)]
         case ApplyImportSteps():
             return [each for step in command.steps for change in step.changes for each in holders_changed_by(change)]
         case PutDocument(kind=POLICY.kind) | UndoBucket():
