@@ -64,7 +64,7 @@ _OPTIONS = (
     ("--name", "NAME", "Name of this node [the host name]."),
     ("--capacity", "SIZE", "How much this node may store, such as 2TB or 500GiB [the size of the file system]."),
     ("--bucket", "NAME", "Create this bucket at start [MYS3D_BUCKET]."),
-    ("--apply", "FILE", "Add the buckets, users and keys of this file that are missing [none]."),
+    ("--apply", "FILE", "Apply this file of buckets, users and keys at the start [none]."),
     ("--region", "REGION", "The region that clients sign requests for [us-east-1]."),
     ("--endpoint", "URL", "Public S3 address [MYS3D_ENDPOINT]."),
     ("--registry", "DIR", "The directory for metadata [MYS3D_REGISTRY, registry/ in DIR]."),

@@ -154,7 +154,7 @@ SETTINGS: Final = (
         'bucket names such as "a" or "a:download"',
         "none",
     ),
-    # A file of buckets, users and keys. Each start creates those that are missing. See docs/deploy/apply.md.
+    # A file of buckets, users and keys. Each start applies it. See docs/deploy/apply.md.
     Setting("apply", "s3.apply", values.read_path, "a path", "none"),
     # The region that clients sign their requests for. Only the first start of a cluster uses it.
     Setting("region", "s3.region", values.read_region, 'a region such as "us-east-1"', "us-east-1"),

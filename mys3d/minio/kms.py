@@ -17,7 +17,7 @@ from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.minio import errors
 from mys3d.minio.calls import Desk, Fields, Nothing, call
 from mys3d.model.declarations import Impact
-from mys3d.model.encryption import OWN_KEY, Method
+from mys3d.model.encryption import DIGEST_KEY, OWN_KEY, Method
 from mys3d.model.objects import Sealing
 from mys3d.policy.decide import Resource
 from mys3d.registry import queries
@@ -83,6 +83,7 @@ async def list_keys(desk: Desk, request: ListKeys) -> object:
     stored = await desk.ports.registry.scan(queries.encryption_keys)
     times: dict[str, dict[str, str]] = {_default_key(desk): {}}
     times |= {key.name: {"createdAt": dates.iso_date(key.created_at)} for key in stored if key.number == 1}
+    times.pop(DIGEST_KEY, None)
     lister = desk.call.acting(_LIST)
     allowed = [name for name in sorted(times) if await lister.may(_resource(name))]
     if not allowed:

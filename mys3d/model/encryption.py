@@ -21,6 +21,7 @@ class Method(enum.StrEnum):
 
 
 OWN_KEY: Final = "SSE-S3"  # the name in the ring of the key for AES256
+DIGEST_KEY: Final = "declared file"  # in the ring, for its digests. No client can name it, and no list shows it
 USUAL_KEY: Final = "aws/s3"  # what aws:kms means without a name
 
 

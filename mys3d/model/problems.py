@@ -110,6 +110,7 @@ class Kind(enum.StrEnum):
     WINDOW_TOO_SHORT = "window-too-short"
     WINDOW_MISSED = "window-missed"
     TIME_ZONE_UNKNOWN = "time-zone-unknown"
+    FILE_NOT_APPLIED = "file-not-applied"
     WEBHOOK_FAILS = "webhook-fails"
 
 

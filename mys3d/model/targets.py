@@ -93,7 +93,11 @@ class Target(msgspec.Struct, frozen=True, array_like=True):
 
     def admits(self, bucket: str) -> bool:
         """True when the bucket of this name may use it."""
-        return not self.buckets or any(fnmatchcase(bucket, pattern) for pattern in self.buckets)
+        return admits_bucket(self.buckets, bucket)
+
+
+def admits_bucket(patterns: tuple[str, ...], bucket: str) -> bool:
+    return not patterns or any(fnmatchcase(bucket, pattern) for pattern in patterns)
 
 
 class EventBacklog(msgspec.Struct, frozen=True):

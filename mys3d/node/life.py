@@ -96,7 +96,7 @@ from mys3d.model.names import NodeId
 from mys3d.node import duty_lists
 from mys3d.node.backup_processes import BackupProcesses, Directories
 from mys3d.node.bootstrap import become_ready, wait_to_open
-from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
+from mys3d.node.declaring import add_webhooks, declare, enforce_settings, sources_of, without_declared
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
@@ -450,9 +450,9 @@ class Node:
         async with trio.open_nursery() as later:
             later.start_soon(announce_machine, self.ports, config.machine)
             await later.start(enforce_settings, config.enforced_settings, self.ports)
+            await later.start(add_webhooks, config.webhooks, self.ports, self.keys.vault)  # the file may name them
             if not self.takeover.is_pending:  # as at MinIO's next start, they only add what its volume lacks
-                await later.start(add_declared, sources, self.ports, self.keys.vault)
-            await later.start(add_webhooks, config.webhooks, self.ports, self.keys.vault)
+                await later.start(declare, sources, self.ports, self.keys.vault)
             self.begun.set()
             bound = await is_open.receive()
             if self._serves_after_restart:  # so no part of this run has to change its answers

@@ -210,11 +210,12 @@ async def _admitted_body(
             check: BodyCheck = caller.check_body
         else:
             check = guard.admit(scope)
-        body = await _read_small(receive)
+        most = limits.apply_body_bytes_max if scope["path"].endswith("/apply") else limits.admin_body_bytes_max
+        body = await _read_small(receive, most)
         if isinstance(body, bytes):
             check(body)
             return body
-        await _refuse(send, body, f"a body of at most {limits.admin_body_bytes_max} bytes was expected")
+        await _refuse(send, body, f"a body of at most {most} bytes was expected")
     except Refused as refusal:
         client = scope["client"]
         name = scope["path"].rpartition("/")[2][: limits.audit_text_chars_max]

@@ -9,6 +9,7 @@ import pytest
 import trio
 from structlog.testing import capture_logs
 
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access.users import delete_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
@@ -16,7 +17,7 @@ from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import AutoEncryption
 from mys3d.duties.membership.key_rotation import write_down
 from mys3d.model.names import AccessKey, BucketName
-from mys3d.node.declaring import add_declared, enforce_settings, sources_of, without_declared
+from mys3d.node.declaring import add_declared, declare, enforce_settings, sources_of, without_declared
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import DeleteBucket, PutCredential
@@ -166,3 +167,34 @@ async def test_a_later_start_switches_automatic_encryption_on_for_all_nodes(grid
         grid.cluster.heal(grid[0].ports.node)
     await grid[1].ports.registry.barrier()
     assert queries.settings(grid[1].ports.registry.view()).auto_encryption is AutoEncryption.ON
+
+
+def managed(revision: int, more: str = "") -> str:
+    return f"managed = true\nrevision = {revision}\n[buckets.new]\n{more}\n[end]\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "template"),
+    [
+        (managed(1), "file-ignored"),
+        (TEXT, "file-ignored"),
+        (managed(2, "trash_days = 1"), "file-refused"),
+        (managed(3, 'public = "read"'), "file-refused"),
+        (managed(3)[:-7], "file-refused"),
+    ],
+)
+async def test_a_file_that_is_not_applied_is_a_warning_until_it_is_replaced(
+    grid: Any, written: Build, autojump_clock: Any, text: str, template: str
+) -> None:
+    ports = grid[1].ports
+    assert "the file is applied" in [line["event"] for line in await started(written(managed(2)), ports, grid.vault)]
+    assert ports.warnings.all() == ()
+    async with trio.open_nursery() as nursery:  # its task ends with the warning
+        with capture_logs() as lines:
+            await nursery.start(declare, sources_of(written(text)), ports, grid.vault)
+        assert [line["log_level"] for line in lines] == ["warning" if template == "file-ignored" else "error"]
+        await trio.sleep(2.5 * limits.declared_review_seconds)
+        (warning,) = ports.warnings.all()
+        assert (warning.template, warning.subject) == (template, "n2") and "declared.toml" in warning.text
+        written(managed(2))
+    assert ports.warnings.all() == ()

@@ -10,7 +10,7 @@ from mys3d.auth.vault import Vault
 from mys3d.duties.membership.key_rotation import check_software
 from mys3d.errors import Reason, Rejected
 from mys3d.messages import Message
-from mys3d.model.encryption import EncryptionKey
+from mys3d.model.encryption import DIGEST_KEY, EncryptionKey
 from mys3d.ports import Ports
 from mys3d.registry import queries
 
@@ -39,7 +39,7 @@ async def list_all(ports: Ports, request: calls.ListEncryptionKeys) -> list[call
     """Raises Unavailable."""
     await ports.registry.barrier()
     found = await ports.registry.scan(queries.encryption_keys)
-    newest = {key.name: key for key in reversed(found)}
+    newest = {key.name: key for key in reversed(found) if key.name != DIGEST_KEY}
     return [_shown(newest[name]) for name in sorted(newest)]
 
 

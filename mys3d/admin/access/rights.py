@@ -47,7 +47,11 @@ def _changed(reader: Reader, holder: str, request: calls.ChangeRights) -> SetRig
     found = queries.rights(reader, holder)
     if found is None and request.group:
         raise not_found(Reason.NO_SUCH_GROUP, request.group)
-    before = found or NONE
+    return edited(reader, holder, found or NONE, request)
+
+
+def edited(reader: Reader, holder: str, before: Rights, request: calls.ChangeRights) -> SetRights:
+    """Raises Rejected (NO_SUCH_GROUP, NO_SUCH_POLICY, INVALID_COMMAND)."""
     policies, inline, groups = list(before.policies), dict(before.inline), list(before.groups)
     for name in _within(request.detach, request.buckets) if request.buckets else request.detach:
         kept = [each for each in policies if each.removeprefix(READY_MADE) != name]
@@ -66,7 +70,7 @@ def _changed(reader: Reader, holder: str, request: calls.ChangeRights) -> SetRig
     boundary = before.boundary if request.boundary is None else _stored(reader, request.boundary)
     return changed(
         holder,
-        found,
+        before,
         policies=tuple(dict.fromkeys(policies)),
         inline=tuple(inline.items()),
         boundary=boundary,

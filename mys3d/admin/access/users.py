@@ -74,9 +74,13 @@ async def add_user(ports: ObjectPorts, name: str, email: str = "", **more: Any) 
     """`more`: further fields of `CreateUser`. Raises Rejected (USER_EXISTS, TOO_LARGE, NO_SUCH_USER, NO_SUCH_POLICY),
     Unavailable, OutcomeUnknown."""
     _check_room(await ports.registry.scan(queries.users), UserId(more.get("account", "")))
-    user_id = UserId(ports.entropy.token(_USER_ID_BYTES).hex())
-    await ports.registry.propose(CreateUser(user_id, name, email, **more))
-    return find_user(ports.registry.view(), user_id)
+    made = user_command(ports, name, email, **more)
+    await ports.registry.propose(made)
+    return find_user(ports.registry.view(), made.id)
+
+
+def user_command(ports: ObjectPorts, name: str, email: str, **more: Any) -> CreateUser:
+    return CreateUser(UserId(ports.entropy.token(_USER_ID_BYTES).hex()), name, email, **more)
 
 
 def _check_room(users: Sequence[User], account: UserId) -> None:
@@ -123,16 +127,11 @@ async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey)
     """Raises Rejected (NO_SUCH_USER, ACCESS_KEY_EXISTS, TOO_LARGE, KEYS_ROTATED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
     check_key(request)
-    policy = _policy_of(request)
+    policy = policy_of_key(request)
     await ports.registry.barrier()
     user = find_user(ports.registry.view(), request.user)
-    access_key = AccessKey(request.access_key) or new_access_key(ports.entropy)
-    secret = request.secret_key or new_secret(ports.entropy)
-    sealed = vault.seal(access_key, secret, ports.entropy.token(NONCE_BYTES))
-    expires_at = Instant(ports.clock.now() + 1000 * request.expires_seconds) if request.expires_seconds else None
-    made = CreateKey(
-        access_key, sealed, user.id, vault.generation, expires_at, policy, request.title, request.description
-    )
+    made, secret = key_command(ports, vault, request, user.id)
+    access_key, sealed, expires_at = made.access_key, made.sealed_secret, made.expires_at
     _check_software(ports.registry.view(), made, "keys.limits-need-upgrade")
     await ports.registry.propose(made)
     found = Credential(FORMAT, access_key, sealed, user.id, False, ports.clock.now(), expires_at, policy)
@@ -144,6 +143,17 @@ async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey)
         expires_at=expires_at,
         allows=_allowed(ports, user, found),
     )
+
+
+def key_command(ports: ObjectPorts, vault: Vault, request: calls.CreateKey, user: UserId) -> tuple[CreateKey, str]:
+    """The command that creates a key, and its secret. Raises Rejected INVALID_COMMAND."""
+    policy = policy_of_key(request)
+    access_key = AccessKey(request.access_key) or new_access_key(ports.entropy)
+    secret = request.secret_key or new_secret(ports.entropy)
+    sealed = vault.seal(access_key, secret, ports.entropy.token(NONCE_BYTES))
+    expires_at = Instant(ports.clock.now() + 1000 * request.expires_seconds) if request.expires_seconds else None
+    made = CreateKey(access_key, sealed, user, vault.generation, expires_at, policy, request.title, request.description)
+    return made, secret
 
 
 def check_key(request: calls.CreateKey) -> None:
@@ -161,7 +171,7 @@ def check_key(request: calls.CreateKey) -> None:
         raise Rejected(Reason.INVALID_COMMAND, expected)
 
 
-def _policy_of(request: calls.CreateKey | calls.ChangeKey, before: str = "") -> str:
+def policy_of_key(request: calls.CreateKey | calls.ChangeKey, before: str = "") -> str:
     """What limits a key that was limited by `before`. Empty: nothing. Raises Rejected INVALID_COMMAND."""
     is_made = request.only is not None or request.buckets != ()
     if request.policy and is_made:
@@ -235,7 +245,7 @@ async def change_key(ports: Ports, request: calls.ChangeKey) -> calls.ChangedKey
     is_disabled = None if request.state is None else request.state is calls.KeyState.DISABLED
     seconds = request.expires_seconds
     expires_at = Instant(ports.clock.now() + 1000 * seconds if seconds else 0) if seconds is not None else None
-    policy = _policy_of(request, "" if request.drop_limits else before.policy)
+    policy = policy_of_key(request, "" if request.drop_limits else before.policy)
     new, former = (policy, before.policy) if policy != before.policy else (None, None)
     words = request.title, request.description
     wanted = ChangeKey(before.access_key, is_disabled, expires_at, new, former, *words)

@@ -337,12 +337,23 @@ class DeclaredDifference(Struct, frozen=True):
     declared: str
 
 
+class DeclaredOutcome(enum.StrEnum):
+    APPLIED = "applied"
+    UNCHANGED = "unchanged"  # this revision was applied before
+    IGNORED = "ignored"  # the cluster has a higher revision
+    REFUSED = "refused"  # `faults` says why
+
+
 class ApplyResult(Struct, frozen=True):
     added: list[str]  # such as "bucket photos"; in a dry run, what would be added
     deleted: list[str]  # these existed once, and are not added again
     differences: list[DeclaredDifference]
     secrets: list[KeyPair]
     faults: list[DeclaredFault]  # if there is one, nothing was added
+    outcome: DeclaredOutcome = DeclaredOutcome.APPLIED
+    revision: int = 0  # of the cluster; 0: no file manages it
+    changed: list[DeclaredDifference] = []  # by a managed file; in a dry run or a refusal, what would be
+    unacknowledged: list[str] = []  # the lines that its `acknowledge` lacks
 
 
 @call(
@@ -352,7 +363,7 @@ class ApplyResult(Struct, frozen=True):
     reads=lambda request: request.dry_run,
 )
 class Apply(Request[ApplyResult], frozen=True):
-    """Add the buckets, policies, groups, users and keys that a document declares and the cluster lacks."""
+    """Add what a document declares and the cluster lacks. A managed one also changes what it has declared."""
 
     secret_document: Annotated[str, Meta(min_length=1, description="The declarations of an apply file, as JSON.")]
     dry_run: Annotated[bool, Meta(description="Only say what is missing, and what differs.")] = True

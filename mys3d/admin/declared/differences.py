@@ -3,52 +3,26 @@
 Invariant: only what the document says is compared, in its own words. No secret is ever a part of an answer.
 """
 
-import json
 from collections.abc import Iterator, Sequence
-from typing import Final
 
 from mys3d.admin import calls
 from mys3d.admin.access.rights import name_of
-from mys3d.admin.declared.state import PUBLIC, Bucket, Group, Key, Policy, Thing, User
+from mys3d.admin.declared.settings import SETTINGS, access_text, described
+from mys3d.admin.declared.state import Bucket, Group, Key, Policy, Target, Thing, User
+from mys3d.admin.declared.values import PUBLIC
+from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
+from mys3d.errors import Unavailable
 from mys3d.model.access import Rights
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.model.snapshot_schedules import SnapshotSchedule
-from mys3d.policy.language import VERSIONS
 from mys3d.policy.minio import is_same_text
-from mys3d.registry import queries
+from mys3d.registry import queries, targets
 from mys3d.registry.documents import POLICY
 from mys3d.registry.rights import READY_MADE, of_group, of_user
 from mys3d.registry.snapshots import SCHEDULE
 from mys3d.registry.transaction import Reader
-
-# As `mc anonymous set` writes them, to the letter: each of the two knows what the other wrote.
-_ALWAYS: Final = {"": ("s3:GetBucketLocation",), "/*": ()}
-_ON_BUCKETS: Final = {"read": ("s3:ListBucket",), "write": ("s3:ListBucketMultipartUploads",)}
-_ON_OBJECTS: Final = {
-    "read": ("s3:GetObject",),
-    "write": ("s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"),
-}
-
-
-def access_text(bucket: str, public: str) -> str:
-    """The policy that lets everyone do in a bucket what a word of `PUBLIC` means. Empty: nothing."""
-    words = [] if public == "none" else public.split("-")
-    if not words:
-        return ""
-    places = (("", _ON_BUCKETS), ("/*", _ON_OBJECTS))
-    statements = [
-        {
-            "Action": sorted([*_ALWAYS[rest], *(action for word in words for action in actions[word])]),
-            "Effect": "Allow",
-            "Principal": {"AWS": ["*"]},
-            "Resource": [f"arn:aws:s3:::{bucket}{rest}"],
-            "Sid": "",
-        }
-        for rest, actions in places
-    ]
-    return json.dumps({"Statement": statements, "Version": VERSIONS[0]}, separators=(",", ":"))
 
 
 def found(reader: Reader, thing: Thing) -> object | None:
@@ -64,6 +38,8 @@ def found(reader: Reader, thing: Thing) -> object | None:
             return queries.user_named(reader, thing.name)
         case Key():
             return queries.credential(reader, AccessKey(thing.name))
+        case Target():
+            return targets.target(reader, thing.name)
 
 
 def differences(reader: Reader, vault: Vault, thing: Thing) -> Iterator[calls.DeclaredDifference]:
@@ -95,6 +71,27 @@ def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str,
             if thing.secret:
                 is_same = vault.open(stored_key.access_key, stored_key.sealed_secret) == thing.secret
                 yield "secret", "the same" if is_same else "another one", "the same"
+        case Target():
+            for name, is_same in _of_target(reader, vault, thing).items():
+                yield name, "the same" if is_same else "another one", "the same"
+
+
+def _of_target(reader: Reader, vault: Vault, thing: Target) -> dict[str, bool]:
+    """No value is shown, because addresses and options may have tokens."""
+    here, wanted = targets.target(reader, thing.name), thing.request
+    assert here is not None, "only what exists is compared"
+    try:
+        has_secret = thing.lack is not None or secret_of(vault, here) == wanted.secret
+    except Unavailable:  # it was restored without its secret
+        has_secret = False
+    return {
+        "kind": here.kind is wanted.kind,
+        "address": here.address == wanted.address,
+        "options": {f"{name}={value}" for name, value in here.options} == set(wanted.options),
+        "authority": here.authority == wanted.authority,
+        "buckets": set(here.buckets) == set(wanted.buckets),
+        "secret": has_secret,
+    }
 
 
 def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
@@ -117,6 +114,9 @@ def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
         yield "tags", _tags(bucket.configuration.tags), _tags(thing.tags)
     if thing.snapshots is not None:
         yield "snapshots", str((SCHEDULE.of(reader, bucket.id) or SnapshotSchedule()).settings), str(thing.snapshots)
+    for name, wanted in thing.settings.items():
+        if (here := SETTINGS[name].current(reader, bucket)) != wanted:
+            yield name, *described(name, here, wanted)
 
 
 def _word(value: bool) -> str:

@@ -14,7 +14,8 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin.calls import DeclaredFault
-from mys3d.admin.declared.state import Document, State, read_state
+from mys3d.admin.declared.state import END, SWITCH, State, date_as_text, read_state
+from mys3d.admin.declared.values import CONFIGURATIONS, Document
 from mys3d.config import Problem
 from mys3d.config.saved_text import decode, why_not_text
 from mys3d.config.toml_text import place_of, problem_in, syntax_problem
@@ -30,6 +31,11 @@ class DeclaredFile(msgspec.Struct, frozen=True):
     document: Document
     state: State
     problems: tuple[Problem, ...]
+
+    @property
+    def text(self) -> str:
+        """The document for the admin API, with the secrets that were read."""
+        return json.dumps(self.document, separators=(",", ":"), default=date_as_text)
 
     def problem_of(self, fault: DeclaredFault) -> Problem:
         return _problem(self.name, self.lines, fault)
@@ -52,7 +58,9 @@ def read_declared(path: Path, environ: Mapping[str, str]) -> DeclaredFile:
     except json.JSONDecodeError as error:
         line, column, cause = json_fault(error)
         return _broken(name, Problem(f"{name}:{line}:{column}", f"this is not JSON: {cause or error.msg}"))
-    faults = _gather(document, path.parent, environ)
+    except (RecursionError, ValueError):  # the latter for a number of thousands of digits
+        return _broken(name, Problem(name, str(Message("declared.too-deep"))))
+    faults = [*_check_whole(document, lines), *_gather(document, path.parent, environ)]
     state = read_state(document)
     broken = {fault.path for fault in faults}
     faults += [fault for fault in state.faults if fault.path not in broken]
@@ -62,13 +70,25 @@ def read_declared(path: Path, environ: Mapping[str, str]) -> DeclaredFile:
     return DeclaredFile(name, lines, document, state, tuple(problems))
 
 
+def _check_whole(document: Document, lines: tuple[str, ...]) -> list[DeclaredFault]:
+    """TOML that is cut short is mostly still TOML. So a managed file begins with its switch and says where it ends."""
+    if not lines or document.get("managed") is not True:
+        return []
+    if next(iter(document)) not in SWITCH:
+        return [DeclaredFault(("managed",), Message("declared.switch-is-first"))]
+    last = next(words for line in reversed(lines) if (words := line.partition("#")[0].strip()))
+    if END not in document:
+        return [DeclaredFault(("managed",), Message("declared.needs-end"))]
+    return [] if "".join(last.split()) == f"[{END}]" else [DeclaredFault((END,), Message("declared.end-is-last"))]
+
+
 def _broken(name: str, problem: Problem) -> DeclaredFile:
     return DeclaredFile(name, (), {}, State(), (problem,))
 
 
 def _problem(name: str, lines: tuple[str, ...], fault: DeclaredFault) -> Problem:
     if not lines:
-        return Problem(f"{name}: {'.'.join(fault.path)}", str(fault.message))
+        return Problem(f"{name}: {'.'.join(fault.path)}" if fault.path else name, str(fault.message))
     return problem_in(name, lines, *place_of(lines, fault.path), str(fault.message))
 
 
@@ -87,23 +107,25 @@ def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) 
     policies, buckets = _table(document, "policies"), _table(document, "buckets")
     places: list[tuple[dict[str, Any], str, tuple[str, ...]]] = [
         *((policies, name, ("policies", name)) for name in policies),
-        *((_table(buckets, name), "policy", ("buckets", name, "policy")) for name in buckets),
+        *((_table(buckets, name), key, ("buckets", name, key)) for name in buckets for key in _IN_FILES),
     ]
     for table, name, path in places:
         value = table.get(name)
         if isinstance(value, str):
             try:
                 table[name] = json.loads(decode(_content(folder / value)))
-            except (OSError, ValueError) as error:
+            except (OSError, ValueError, RecursionError) as error:
                 why = _why_unreadable(error)
                 faults.append(DeclaredFault(path, Message("declared.unreadable-file", file=value, cause=why)))
     for user in _table(document, "users").values():
         for table in (user, *_table(user, "keys").values()):
             _put_secret(table, folder, environ)
+    for table in _table(document, "targets").values():
+        _put_secret(table, folder, environ)
     return faults
 
 
-def _why_unreadable(error: OSError | ValueError) -> str | Message:
+def _why_unreadable(error: Exception) -> str | Message:
     if isinstance(error, OSError):
         return error.strerror or str(error)
     if isinstance(error, UnicodeDecodeError):
@@ -129,6 +151,7 @@ def _put_secret(table: object, folder: Path, environ: Mapping[str, str]) -> None
         del table[_VARIABLE]
 
 
+_IN_FILES: Final = ("policy", *CONFIGURATIONS)
 _FILE: Final = "secret_file"
 _VARIABLE: Final = "secret_env"
 

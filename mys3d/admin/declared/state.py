@@ -1,13 +1,14 @@
-"""What a file may declare: buckets, policies, groups, users and their keys.
+"""What a file may declare: buckets, policies, groups, users and their keys, and the targets of events.
 
 Invariant: a document is read as a whole before anything is changed, and all its faults are found at once. What it does
 not say is not decided by it: a field that is None is left as it is.
 """
 
 import json
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from difflib import get_close_matches
+from datetime import date, time
 from typing import Any, Final
 
 import msgspec
@@ -17,20 +18,27 @@ from mys3d.admin import calls
 from mys3d.admin.access.rights import checked_policy
 from mys3d.admin.access.users import check_key, check_user
 from mys3d.admin.calls import DeclaredFault
-from mys3d.errors import Rejected, S3Error, message_of
+from mys3d.admin.declared import values
+from mys3d.admin.declared.values import Document, Read
+from mys3d.admin.transfer.targets import check_target
+from mys3d.errors import Rejected, message_of
 from mys3d.messages import Message
-from mys3d.messages.units import parse_span
 from mys3d.model.access import ReadyMade
 from mys3d.model.names import BucketName, parse_bucket_name
-from mys3d.model.snapshot_schedules import Locks, Period, Retention, ScheduleSettings
-from mys3d.model.snapshots import fault_of_lock_unit
+from mys3d.model.snapshot_schedules import ScheduleSettings
+from mys3d.model.targets import Kind
 from mys3d.policy.language import VERSIONS, PolicyFault
 from mys3d.policy.minio import check_for_bucket, parse_policy
 from mys3d.policy.ready_made import ACTIONS
 from mys3d.registry.rights import is_name
-from mys3d.s3.tags import checked
+from mys3d.s3.json_documents import unknown_name
 
-Document = Mapping[str, Any]
+_REVISION_STOP: Final = 2**53  # beyond it, programs that read JSON round a number
+_ACKNOWLEDGEMENT: Final = re.compile(r"([1-9][0-9]{0,15}) ([a-z]+ [a-z]+\..+)")
+_DEPTH_MAX: Final = 12  # no number of a valid document lies deeper
+_UNORDERED: Final = ("policies", "groups", "buckets")  # lists of names
+SWITCH: Final = ("managed", "revision", "acknowledge")
+END: Final = "end"
 
 
 class Bucket(msgspec.Struct, frozen=True):
@@ -41,6 +49,7 @@ class Bucket(msgspec.Struct, frozen=True):
     compression: bool | None = None
     tags: tuple[tuple[str, str], ...] | None = None  # by key
     snapshots: ScheduleSettings | None = None
+    settings: dict[str, Any] = {}  # those of `values.SETTINGS` that it declares
 
 
 class Policy(msgspec.Struct, frozen=True):
@@ -77,7 +86,31 @@ class Key:
         return not (self.secret or self.lack or self.new_secret_file)
 
 
-Thing = Bucket | Policy | Group | User | Key
+@dataclass(frozen=True, slots=True)
+class Target:
+    """A receiver of events."""
+
+    name: str
+    request: calls.AddTarget = field(repr=False)
+    lack: Message | None = None  # as in `Key`
+
+    @property
+    def path(self) -> tuple[str, ...]:
+        return "targets", self.name
+
+
+Thing = Bucket | Policy | Group | User | Key | Target
+
+
+def title_of(thing: Thing) -> str:
+    return f"{type(thing).__name__.lower()} {thing.name}"
+
+
+def lack_of(thing: Thing) -> list[DeclaredFault]:
+    """The fault of a secret that is named and could not be read."""
+    if not isinstance(thing, Key | Target) or thing.lack is None:
+        return []
+    return [DeclaredFault(thing.path, Message("declared.no-secret", access_key=thing.name, cause=thing.lack))]
 
 
 @dataclass(slots=True)
@@ -86,26 +119,21 @@ class State:
 
     things: list[Thing] = field(default_factory=list)
     faults: list[DeclaredFault] = field(default_factory=list)
-
-
-# The words for who may use a bucket without signing, and those of `mc anonymous set` for the same.
-PUBLIC: Final[Mapping[str, str]] = {
-    "none": "none", "read": "read", "write": "write", "read-write": "read-write",
-    "private": "none", "download": "read", "upload": "write", "public": "read-write",
-}  # fmt: skip
-
-Read = Callable[[Any], Any]  # raises ValueError: what was expected
+    revision: int = 0  # 0: it lacks the switch
+    acknowledged: tuple[tuple[int, str], ...] = ()  # each with its revision
+    yields: bool = False  # it only has buckets, and adds those that no managed file names
+    content: str = field(default="", repr=False)  # the same for any formatting and order; it has the given secrets
 
 
 def read_state(document: Document) -> State:
-    """Read a document in which `declared_file` has put the content of other files."""
+    """Read a document in which `read_declared` has put the content of other files."""
     state = State()
-    tables = _fields(document, (), dict.fromkeys(("buckets", "policies", "groups", "users"), _table), state)
+    document = _with_integers(document)
+    tables = _fields(document, (), _OF_FILES, state)
+    for name, table in _named(tables, "targets", values.text, state):
+        _read_target(name, table, state)
     for name, table in _named(tables, "buckets", _bucket_name, state):
-        found = _fields(table, ("buckets", name), _OF_BUCKETS, state)
-        if "policy" in found:
-            found["policy"] = _policy_of_bucket(name, found, state)
-        state.things.append(Bucket(BucketName(name), **found))
+        _read_bucket(name, table, state)
     for name, table in _named(tables, "policies", _new_policy, state):
         try:
             state.things.append(Policy(name, checked_policy(_document_text(table))))
@@ -115,7 +143,87 @@ def read_state(document: Document) -> State:
         state.things.append(Group(name, **_fields(table, ("groups", name), _OF_GROUPS, state)))
     for name, table in _named(tables, "users", _name, state):
         _read_user(name, table, state)
+    if len(state.things) > limits.declared_things_max:
+        too_many = Message("declared.too-many", most=limits.declared_things_max, count=len(state.things))
+        state.faults.append(DeclaredFault((), too_many))
+    _read_switch(document, tables, state)
     return state
+
+
+def _with_integers(value: Any, depth: int = 0) -> Any:
+    """Programs that turn YAML into JSON write 7 as 7.0, and a million as 1e+06. Policies stay as they are written."""
+    if depth > _DEPTH_MAX:
+        return value
+    if isinstance(value, dict):
+        return {name: each if name == "Statement" else _with_integers(each, depth + 1) for name, each in value.items()}
+    if isinstance(value, list):
+        return [_with_integers(each, depth + 1) for each in value]
+    return int(value) if isinstance(value, float) and value.is_integer() else value
+
+
+def _read_switch(document: Document, fields: Mapping[str, Any], state: State) -> None:
+    if document.get("managed", False) is False:
+        needless = [name for name in SWITCH[1:] if fields.get(name)]
+        state.faults += [DeclaredFault((name,), Message("declared.needs-switch")) for name in needless]
+        return
+    if "revision" not in document:
+        state.faults.append(DeclaredFault(("managed",), Message("declared.needs-revision")))
+    state.revision = fields.get("revision", 0)
+    state.acknowledged = tuple(each for each in fields.get("acknowledge", ()) if each[0] <= state.revision)
+    seen: set[str] = set()
+    for thing in state.things:
+        if isinstance(thing, Key) and thing.has_no_secret:
+            state.faults.append(DeclaredFault(thing.path, Message("declared.needs-secret")))
+        elif isinstance(thing, User | Group):
+            if title_of(thing).lower() in seen:
+                path = ("users" if isinstance(thing, User) else "groups", thing.name)
+                state.faults.append(DeclaredFault(path, Message("declared.differs-in-case")))
+            seen.add(title_of(thing).lower())
+    if not state.faults:
+        content = {name: _sorted(each) for name, each in document.items() if each and name not in (*SWITCH, END)}
+        state.content = json.dumps(content, sort_keys=True, default=date_as_text)
+
+
+def _sorted(value: Any) -> Any:
+    if not isinstance(value, dict):
+        return value
+    return {
+        name: sorted(each) if name in _UNORDERED and isinstance(each, list) else _sorted(each)
+        for name, each in value.items()
+    }
+
+
+def date_as_text(value: date | time) -> str:
+    """For `json.dumps`: only TOML has these."""
+    return value.isoformat()
+
+
+def _read_bucket(name: str, table: Document, state: State) -> None:
+    found = _fields(table, ("buckets", name), _OF_BUCKETS, state)
+    if "policy" in found:
+        found["policy"] = _policy_of_bucket(name, found, state)
+    settings = {key: found.pop(key) for key in values.SETTINGS if key in found}
+    if settings.get("object_lock") and not found.setdefault("versioning", True):
+        state.faults.append(DeclaredFault(("buckets", name, "versioning"), Message("declared.lock-needs-versions")))
+    state.things.append(Bucket(BucketName(name), **found, settings=settings))
+
+
+def _read_target(name: str, table: Document, state: State) -> None:
+    path = ("targets", name)
+    found = _fields(table, path, _OF_TARGETS, state)
+    lack = _lack(path, found, state)
+    missing = [each for each in ("kind", "address") if each not in table]
+    state.faults += [DeclaredFault(path, Message("declared.missing-name", name=each)) for each in missing]
+    if "kind" not in found or "address" not in found:
+        return
+    try:
+        request = msgspec.convert({"name": name, **found}, calls.AddTarget)
+        check_target(request)
+        state.things.append(Target(name, request, lack))
+    except msgspec.ValidationError as error:
+        state.faults.append(DeclaredFault(path, Message("declared.invalid", cause=str(error))))
+    except Rejected as refusal:
+        state.faults.append(DeclaredFault(path, message_of(refusal)))
 
 
 def _policy_of_bucket(name: str, found: Mapping[str, Any], state: State) -> str:
@@ -158,17 +266,7 @@ def _read_user(name: str, table: Document, state: State) -> None:
 
 
 def _add_key(name: str, user: str, path: tuple[str, ...], found: dict[str, Any], state: State) -> None:
-    sources = [key for key in found if key in _OF_SECRETS]
-    if len(sources) > 1:
-        state.faults.append(
-            DeclaredFault((*path, sources[1]), Message("declared.several-secrets", sources=tuple(sources)))
-        )
-    file, variable = found.pop("secret_file", ""), found.pop("secret_env", "")
-    lack = None
-    if file:
-        lack = Message("declared.secret-file", file=file)
-    elif variable:
-        lack = Message("declared.secret-variable", variable=variable)
+    lack = _lack(path, found, state)
     try:
         check_key(calls.CreateKey(user, access_key=name, secret_key=found.get("secret", "")))
     except Rejected as refusal:
@@ -178,13 +276,26 @@ def _add_key(name: str, user: str, path: tuple[str, ...], found: dict[str, Any],
     state.things.append(Key(name, user, path, lack=lack, **found))
 
 
+def _lack(path: tuple[str, ...], found: dict[str, Any], state: State) -> Message | None:
+    """Take the source of a secret that was not read out of `found`, and say why it was not."""
+    sources = [key for key in found if key in _OF_SECRETS]
+    if len(sources) > 1:
+        state.faults.append(
+            DeclaredFault((*path, sources[1]), Message("declared.several-secrets", sources=tuple(sources)))
+        )
+    file, variable = found.pop("secret_file", ""), found.pop("secret_env", "")
+    if file:
+        return Message("declared.secret-file", file=file)
+    return Message("declared.secret-variable", variable=variable) if variable else None
+
+
 def _named(tables: dict[str, Any], kind: str, check: Read, state: State) -> list[tuple[str, Document]]:
     """The tables of one kind, by name."""
     found = []
     for name, table in tables.get(kind, {}).items():
         try:
             check(name)
-            found.append((name, _table(table)))
+            found.append((name, values.table(table)))
         except ValueError as error:
             state.faults.append(DeclaredFault((kind, name), message_of(error)))
     return found
@@ -195,13 +306,7 @@ def _fields(table: Document, path: tuple[str, ...], known: Mapping[str, Read], s
     found = {}
     for name, value in table.items():
         if name not in known:
-            near = get_close_matches(name, known, n=1, cutoff=0.6)
-            fault = (
-                Message("declared.misspelled-name", name=name, near=near[0])
-                if near
-                else Message("declared.unknown-name", name=name, known=tuple(known))
-            )
-            state.faults.append(DeclaredFault((*path, name), fault))
+            state.faults.append(DeclaredFault((*path, name), unknown_name(name, tuple(known))))
             continue
         try:
             found[name] = known[name](value)
@@ -210,87 +315,16 @@ def _fields(table: Document, path: tuple[str, ...], known: Mapping[str, Read], s
     return found
 
 
-def _expect(is_right: bool, expected: Message) -> None:
-    if not is_right:
-        raise ValueError(expected)
-
-
-def _table(value: Any) -> Document:
-    _expect(isinstance(value, dict), Message("declared.table"))
-    found: Document = value
-    return found
-
-
-def _text(value: Any) -> str:
-    _expect(isinstance(value, str) and value != "", Message("declared.text"))
-    return str(value)
-
-
-def _bool(value: Any) -> bool:
-    _expect(isinstance(value, bool), Message("declared.boolean"))
-    return bool(value)
-
-
-def _texts(value: Any) -> tuple[str, ...]:
-    is_right = isinstance(value, list) and all(isinstance(each, str) for each in value)
-    _expect(is_right, Message("declared.list"))
-    most = limits.policies_per_holder_max
-    _expect(len(value) <= most, Message("declared.long-list", most=most, count=len(value)))
-    return tuple(value)
-
-
-def _public(value: Any) -> str:
-    _expect(isinstance(value, str) and value in PUBLIC, Message("declared.public"))
-    return PUBLIC[value]
-
-
-def _tags(value: Any) -> tuple[tuple[str, str], ...]:
-    is_right = isinstance(value, dict) and all(isinstance(each, str) for each in value.values())
-    _expect(is_right, Message("declared.tags"))
-    try:
-        return checked(value.items(), limits.bucket_tags_max)
-    except S3Error as error:
-        raise ValueError(message_of(error)) from error
-
-
-def _retention(value: Any) -> Retention:
-    is_right = isinstance(value, dict) and all(name in tuple(Period) and type(value[name]) is int for name in value)
-    _expect(is_right, Message("declared.retention"))
-    retention = Retention(**value)
-    if fault := retention.fault():
-        raise ValueError(fault)
-    return retention
-
-
-def _schedule(value: Any) -> ScheduleSettings:
-    _expect(isinstance(value, dict), Message("declared.retention"))
-    retention = _retention({name: each for name, each in value.items() if name not in ("lock", "alarm")})
-    given = value.get("lock", {})
-    periods = [period for period in Period if retention.of(period)]
-    is_right = isinstance(given, dict) and all(name in periods and isinstance(given[name], str) for name in given)
-    _expect(is_right, Message("declared.snapshot-locks"))
-    for text in given.values():
-        if fault := fault_of_lock_unit(text):
-            raise ValueError(fault)
-    locks = Locks(**{name: parse_span(text) for name, text in given.items()})
-    alarm = value.get("alarm", limits.mass_change_percent if locks.longest else 0)
-    _expect(type(alarm) is int and 0 <= alarm <= (100 if periods else 0), Message("declared.snapshot-alarm"))
-    settings = ScheduleSettings(retention, locks, alarm)
-    if fault := settings.fault():
-        raise ValueError(fault)
-    return settings
-
-
 def _bucket_name(value: str) -> str:
     return parse_bucket_name(value)
 
 
 def _bucket_names(value: Any) -> tuple[str, ...]:
-    return tuple(parse_bucket_name(name) for name in _texts(value))
+    return tuple(parse_bucket_name(name) for name in values.texts(value))
 
 
 def _name(value: str) -> str:
-    _expect(is_name(value), Message("declared.name"))
+    values.expect(is_name(value), Message("declared.name"))
     return value
 
 
@@ -301,17 +335,57 @@ def _new_policy(value: str) -> str:
 
 
 def _only(value: Any) -> ReadyMade:
-    _expect(isinstance(value, str) and value in tuple(ReadyMade), Message("declared.level", known=", ".join(ReadyMade)))
+    values.expect(
+        isinstance(value, str) and value in tuple(ReadyMade), Message("declared.level", known=", ".join(ReadyMade))
+    )
     return ReadyMade(value)
 
 
-_OF_BUCKETS: Final[Mapping[str, Read]] = {
-    "public": _public, "policy": _table, "versioning": _bool, "compression": _bool, "tags": _tags,
-    "snapshots": _schedule,
+def _revision(value: Any) -> int:
+    values.expect(type(value) is int and 0 < value < _REVISION_STOP, Message("declared.revision"))
+    return int(value)
+
+
+def _acknowledgements(value: Any) -> tuple[tuple[int, str], ...]:
+    found = []
+    for line in values.texts(value, limits.declared_acknowledgements_max):
+        if (match := _ACKNOWLEDGEMENT.fullmatch(line)) is None:
+            raise ValueError(Message("declared.acknowledgement", line=line))
+        found.append((int(match[1]), match[2]))
+    return tuple(found)
+
+
+def _end(value: Any) -> None:
+    values.expect(value == {}, Message("declared.end-is-last"))
+
+
+def _kind(value: Any) -> Kind:
+    known = [each for each in Kind if each is not Kind.S3]
+    values.expect(value in known, Message("declared.level", known=", ".join(known)))
+    return Kind(value)
+
+
+def _options(value: Any) -> tuple[str, ...]:
+    values.expect(all(isinstance(each, str) for each in values.table(value).values()), Message("declared.options"))
+    return tuple(f"{name}={each}" for name, each in sorted(value.items()) if each)
+
+
+_OF_FILES: Final[Mapping[str, Read]] = {
+    **dict.fromkeys(("buckets", "policies", "groups", "users", "targets"), values.table),
+    "managed": values.boolean, "revision": _revision, "acknowledge": _acknowledgements, END: _end,
 }  # fmt: skip
-_OF_GROUPS: Final[Mapping[str, Read]] = {"policies": _texts}
-_OF_USERS: Final[dict[str, Read]] = {"email": _text, "policies": _texts, "groups": _texts, "keys": _table}
+_OF_BUCKETS: Final[Mapping[str, Read]] = {
+    "public": values.public, "policy": values.table, "versioning": values.boolean, "compression": values.boolean,
+    "tags": values.tags, "snapshots": values.schedule, **values.SETTINGS,
+}  # fmt: skip
+_OF_GROUPS: Final[Mapping[str, Read]] = {"policies": values.texts}
+_OF_USERS: Final[dict[str, Read]] = {
+    "email": values.text, "policies": values.texts, "groups": values.texts, "keys": values.table,
+}  # fmt: skip
 _OF_KEYS: Final[dict[str, Read]] = {"only": _only, "buckets": _bucket_names}
-_OF_SECRETS: Final[dict[str, Read]] = {
-    "secret": _text, "secret_file": _text, "secret_env": _text, "new_secret_file": _text,
+_OF_GIVEN: Final[dict[str, Read]] = dict.fromkeys(("secret", "secret_file", "secret_env"), values.text)
+_OF_SECRETS: Final[dict[str, Read]] = {**_OF_GIVEN, "new_secret_file": values.text}
+_OF_TARGETS: Final[Mapping[str, Read]] = {
+    "kind": _kind, "address": values.text, "options": _options, "authority": values.text,
+    "buckets": lambda value: tuple(sorted(values.texts(value))), **_OF_GIVEN,
 }  # fmt: skip

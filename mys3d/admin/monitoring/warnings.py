@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin.transfer.backup_status import backup_warnings
 from mys3d.duties.buckets.restores import restore_warnings
+from mys3d.duties.monitoring.file_warnings import of_unfinished
 from mys3d.duties.monitoring.registry_warnings import (
     FINDERS,
     of_backlogs,
@@ -45,7 +46,7 @@ def cluster_warnings(ports: Ports) -> list[Problem]:
     found += _first(Kind.SCHEDULE_WEAKENED, of_pending_schedules(view))
     for kind, finder in FINDERS.items():
         found += _first(kind, (problem for each in ports.watched.get(kind, ()) for problem in finder(view, each, now)))
-    return [*found, *backup_warnings(view, now)]
+    return [*found, *backup_warnings(view, now), *of_unfinished(view, now)]
 
 
 def _first(kind: Kind, problems: Iterable[Problem]) -> list[Problem]:

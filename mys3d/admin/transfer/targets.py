@@ -119,11 +119,18 @@ def _options_of(request: calls.AddTarget) -> dict[str, str]:
     return {name: value for name, _, value in (each.partition("=") for each in request.options)}
 
 
+def check_target(request: calls.AddTarget) -> None:
+    """Raises Rejected INVALID_COMMAND."""
+    if wrong := mistake(request.name, request.kind, request.address, _options_of(request)) or _mistake_in_trust(
+        request
+    ):
+        raise Rejected(Reason.INVALID_COMMAND, wrong)
+
+
 def target_of(ports: Ports, vault: Vault, request: calls.AddTarget) -> Target:
     """Raises Rejected INVALID_COMMAND."""
+    check_target(request)
     options = _options_of(request)
-    if wrong := mistake(request.name, request.kind, request.address, options) or _mistake_in_trust(request):
-        raise Rejected(Reason.INVALID_COMMAND, wrong)
     return Target(
         FORMAT,
         request.name,

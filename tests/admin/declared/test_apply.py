@@ -11,7 +11,7 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access.users import create_key, create_user, delete_user
-from mys3d.admin.declared.apply import add_missing, apply_document
+from mys3d.admin.declared.apply import apply_document, apply_state
 from mys3d.admin.declared.state import Key, read_state
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.membership.key_rotation import write_down
@@ -63,7 +63,7 @@ async def node(make_grid: Callable[[int], Awaitable[Any]], make_keychain: Any) -
 
 async def start(node: Node, document: Any = DOCUMENT) -> Any:
     """As a node does it when it starts."""
-    return await add_missing(*node, read_state(document), forget)
+    return await apply_state(*node, read_state(document), forget)
 
 
 async def apply(node: Node, document: Any = DOCUMENT, *, dry_run: bool = False) -> Any:
@@ -95,7 +95,10 @@ async def test_a_first_start_adds_everything_and_the_second_nothing(node: Node) 
     assert (await start(node)).added == ALL
     check_all(node)
     before = queries.applied(node[0].registry.view())
-    assert to_plain(await start(node)) == {"added": [], "deleted": [], "differences": [], "secrets": [], "faults": []}
+    nothing = {
+        name: [] for name in ("added", "deleted", "differences", "secrets", "faults", "changed", "unacknowledged")
+    }
+    assert to_plain(await start(node)) == nothing | {"outcome": "applied", "revision": 0}
     assert queries.applied(node[0].registry.view()) == before
 
 
@@ -144,7 +147,7 @@ async def test_two_nodes_that_start_at_once_add_each_thing_once(
 
     async with trio.open_nursery() as nursery:
         for ports, vault in nodes:
-            nursery.start_soon(add_missing, ports, vault, read_state(DOCUMENT), keep)
+            nursery.start_soon(apply_state, ports, vault, read_state(DOCUMENT), keep)
     check_all(nodes[0])
     assert len(secrets) == 1, "all nodes know the secret that counts"
     assert len(queries.users(nodes[0][0].registry.view())) == 2

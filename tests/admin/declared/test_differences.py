@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from mys3d.admin.declared.differences import access_text
-from mys3d.admin.declared.state import PUBLIC
+from mys3d.admin.declared.settings import access_text
+from mys3d.admin.declared.values import PUBLIC
 from mys3d.policy.language import parse_policy
 from mys3d.policy.of_buckets import check_of_bucket
 

@@ -50,7 +50,7 @@ def test_every_fault_has_its_line(tmp_path: Path) -> None:
         (b"[buckets", "this is not TOML"),
         (b'{"buckets": }', "this is not JSON"),
         (b'a = "\xff"', "cannot be read as text: line 1 is not UTF-8; save it as UTF-8"),
-        (b"#" * (limits.declared_bytes_max + 1), "cannot be read: expected at most 30720 bytes"),
+        (b"#" * (limits.declared_bytes_max + 1), "cannot be read: expected at most 122880 bytes"),
     ],
 )
 def test_a_file_that_cannot_be_read_says_why(tmp_path: Path, data: bytes, message: str) -> None:

@@ -41,7 +41,7 @@ def test_what_is_added_is_printed_and_a_new_secret_once(mys3d: Any, answer: dict
 def test_a_secret_goes_into_the_file_that_is_named_for_it(mys3d: Any, answer: dict[str, Any], tmp_path: Path) -> None:
     answer |= {"added": ["key K"], "secrets": [{"access_key": "K", "secret_key": "its secret"}]}
     result = mys3d("apply", "declared.toml", "--json")
-    assert json.loads(result.stdout) == NOTHING | {"added": ["key K"]}
+    assert json.loads(result.stdout).items() >= (NOTHING | {"added": ["key K"]}).items()
     assert (tmp_path / "k").read_text() == "its secret\n"
     assert (tmp_path / "k").stat().st_mode & 0o777 == 0o600
 
@@ -67,7 +67,9 @@ def test_faults_that_the_node_finds_have_their_lines(mys3d: Any, answer: dict[st
 
 
 @pytest.mark.parametrize(
-    ("text", "words"), [("[bucket]", 'unknown name "bucket"'), ("#" * 40_000, "expected at most 30720 bytes")]
+    ("text", "words"),
+    [("[bucket]", 'unknown name "bucket"'), ("#" * 130_000, "expected at most 122880 bytes")],
+    ids=["name", "size"],
 )
 def test_a_broken_file_is_not_sent(mys3d: Any, answer: dict[str, Any], tmp_path: Path, text: str, words: str) -> None:
     (tmp_path / "declared.toml").write_text(text)
@@ -82,7 +84,9 @@ def test_policies_that_make_it_too_long_are_refused(mys3d: Any, answer: dict[str
         ]
     }
     (tmp_path / "keep.json").write_text(json.dumps(keep))
-    (tmp_path / "declared.toml").write_text('[policies]\na = "keep.json"\nb = "keep.json"\nc = "keep.json"\n')
+    (tmp_path / "declared.toml").write_text(
+        "[policies]\n" + "".join(f'{name} = "keep.json"\n' for name in "abcdefghij")
+    )
     result = mys3d("apply", "declared.toml")
     assert (result.exit_code, "make two files of it" in result.output, "asked" in answer) == (Exit.CONFIG, True, False)
 
@@ -97,3 +101,24 @@ def test_the_check_of_a_configuration_reads_the_file(mys3d: Any, tmp_path: Path)
 def test_an_empty_file_is_said_to_be_empty(mys3d: Any, answer: dict[str, Any], tmp_path: Path) -> None:
     (tmp_path / "declared.toml").write_text("")
     assert mys3d("apply", "declared.toml").stdout == "declared.toml declares nothing\n"
+
+
+@pytest.mark.parametrize(
+    ("outcome", "code", "last"),
+    [
+        ("applied", 0, "revision 7 is applied"),
+        ("unchanged", 0, "revision 7 was applied before, so nothing is changed"),
+        ("ignored", 0, "ignored: the cluster is managed by revision 7, and this file is older"),
+        ("refused", Exit.CONFIG, 'needs: acknowledge = ["7 disable users.ann"]'),
+    ],
+)
+def test_the_outcome_of_a_managed_file(
+    mys3d: Any, answer: dict[str, Any], tmp_path: Path, outcome: str, code: int, last: str
+) -> None:
+    (tmp_path / "declared.toml").write_text("managed = true\nrevision = 7\n[end]\n")
+    answer |= {"outcome": outcome, "revision": 7}
+    if code:
+        answer |= {"faults": [{"path": ["users", "ann"], "message": "no"}], "unacknowledged": ["7 disable users.ann"]}
+    plain, as_json = mys3d("apply", "declared.toml"), mys3d("apply", "declared.toml", "--json")
+    assert (plain.exit_code, plain.stdout.splitlines()[-1]) == (code, last)
+    assert (as_json.exit_code, json.loads(as_json.stdout)["outcome"]) == (code, outcome)

@@ -5,7 +5,7 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from mys3d.admin.declared.differences import access_text
+from mys3d.admin.declared.settings import access_text
 from mys3d.minio.migration.buckets import Stage
 from mys3d.minio.migration.settings import wanted_of
 from mys3d.model.acl import ALL_USERS, Grant, Permission, PublicAccessBlock
