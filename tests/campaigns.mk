@@ -123,6 +123,9 @@ hosts: setup ## Run nodes on mergerfs, on XFS that moves and without barriers, a
 operators: setup ## Add, move, drain and replace nodes under load
 	@$(campaign) tests/campaigns/test_operating.py $(ARGS)
 
+managed-files: setup ## Play HISTORIES=1000 random histories of a managed file in memory
+	@MYS3D_CAMPAIGN_HISTORIES=$(HISTORIES) $(campaign) tests/admin/declared/test_model.py $(ARGS)
+
 operator-model: setup ## Play random histories of an operator; HISTORIES=200, JOBS=4, RELEASE=0.13 judges that one (root)
 	@MYS3D_CAMPAIGN_HISTORIES=$(HISTORIES) MYS3D_CAMPAIGN_JOBS=$(JOBS) MYS3D_CAMPAIGN_RELEASE=$(RELEASE) \
 		$(campaign) tests/operator/test_histories.py $(ARGS)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import boto3
 import pytest
 from botocore.exceptions import ClientError
 
@@ -130,3 +131,77 @@ def test_three_nodes_with_the_same_file_start_at_once(tools: Any, run: Any, tmp_
     client.list_buckets()
     assert "photos" in [each["Name"] for each in cluster.client("n3").list_buckets()["Buckets"]]
     assert (tmp_path / "log").read_text().count("'bucket photos'") >= 1
+
+
+@pytest.mark.slow
+def test_the_managed_file_of_the_reference_from_its_first_revision_to_a_restore(
+    tools: Any, run: Any, tmp_path: Path
+) -> None:
+    page = (PAGE.parents[1] / "reference" / "declared-file.md").read_text()
+    first, file, port = (
+        page.partition("```toml\n")[2].partition("```")[0],
+        tmp_path / "declared.toml",
+        tools.free_port_run(),
+    )
+    endpoint, data = f"http://127.0.0.1:{port}", ("--data", str(tmp_path / "data"))
+    file.write_text(first)
+    (tmp_path / "app.secret").write_text("the-first-secret\n")
+    (tmp_path / "hook.token").write_text("a-token\n")
+    ready(node := run(port))
+    root, app = (tools.s3_client(endpoint, *key) for key in ((*ROOT.values(),), ("app", "the-first-secret")))
+    written = app.put_object(Bucket="uploads", Key="tmp/a", Body=b"hello")
+    assert written["ServerSideEncryption"] == "AES256" and 'rule-id="temporary"' in written["Expiration"]
+    assert root.get_bucket_cors(Bucket="uploads")["CORSRules"][0]["AllowedMethods"] == ["GET", "PUT"]
+    assert root.get_bucket_notification_configuration(Bucket="uploads")["QueueConfigurations"]
+    assert root.get_bucket_website(Bucket="site")["IndexDocument"] == {"Suffix": "index.html"}
+    root.put_object(Bucket="records", Key="a", Body=b"hello")
+    assert root.head_object(Bucket="records", Key="a")["ObjectLockMode"] == "GOVERNANCE"
+
+    def apply(text: str, *more: str) -> Any:
+        file.write_text(text)
+        return json.loads(tools.run_mys3d("apply", str(file), "--json", *(more or data)).stdout)
+
+    made = json.loads(tools.run_mys3d("key", "create", "app", "--json", *data).stdout)
+    by_hand = {"aws_access_key_id": made["access_key"], "aws_secret_access_key": made["secret_key"]}
+    sts = boto3.client("sts", endpoint_url=endpoint, region_name="us-east-1", **by_hand)
+    got = sts.get_session_token()["Credentials"]
+    names = {
+        "aws_access_key_id": "AccessKeyId",
+        "aws_secret_access_key": "SecretAccessKey",
+        "aws_session_token": "SessionToken",
+    }
+    clients = [
+        boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", **keys)
+        for keys in (by_hand, {name: got[field] for name, field in names.items()})
+    ]
+    (tmp_path / "app.secret").write_text("the-second-secret\n")
+    assert apply(first)["outcome"] == "refused"
+    assert apply(first.replace("revision = 1", "revision = 2"))["outcome"] == "applied"
+    with pytest.raises(ClientError, match="SignatureDoesNotMatch"):
+        app.list_objects_v2(Bucket="uploads")
+    clients.append(tools.s3_client(endpoint, "app", "the-second-secret"))
+    assert all(each.list_objects_v2(Bucket="uploads")["KeyCount"] == 1 for each in clients)
+
+    many = "".join(
+        f"[buckets.bucket-{number}]\ntags = {{ a = '{'x' * 250}', b = '{'y' * 250}' }}\n" for number in range(130)
+    )
+    third = first.replace("revision = 1", "revision = 3").partition("[users.app]")[0] + many + "[end]\n"
+    assert len(apply(third)["added"]) == 130 and len(third) > 64 * 1024
+    stop(node)
+    file.write_text(first)
+    ready(node := run(port))
+    for client in clients:
+        with pytest.raises(ClientError, match=r"AccessDenied|InvalidAccessKeyId"):
+            client.list_objects_v2(Bucket="uploads")
+    problems = json.loads(tools.run_mys3d("status", "--json", *data).stdout)["problems"]
+    assert "file-ignored" in [each["template"] for each in problems]
+
+    tools.run_mys3d("backup", str(tmp_path / "backup"), *data).check_returncode()
+    stop(node)
+    restored = ("--data", str(tmp_path / "restored"))
+    words = ["restore", str(tmp_path / "backup"), *restored, "--bind", "127.0.0.1", "--port", str(port), "--yes"]
+    subprocess.run(
+        [sys.executable, "-m", "mys3d", *words], env=tools.clean_environment() | ROOT, check=True, timeout=120
+    )
+    ready(run(port, "restored"))
+    assert [apply(text, *restored)["outcome"] for text in (first, third)] == ["ignored", "unchanged"]
