@@ -262,9 +262,8 @@ declared_attempts_max: Final = 10  # Attempts of a managed file, and of each ste
 declared_removed_max: Final = 10_000
 declared_secrets_max: Final = 8  # Latest secrets of a key. A managed file needs an acknowledgement to return to one.
 declared_unfinished_seconds: Final = 300  # How long a revision of a managed file may take before `status` warns.
-declared_review_seconds: Final = (
-    60.0  # How often a node reads its file again while `status` says that it was not applied.
-)
+# How often a node reads its file again while `status` says that it was not applied.
+declared_review_seconds: Final = 60.0
 profile_response_bytes_max: Final = 256 * MIB  # The largest response that a command reads through a profile.
 undo_comparisons_max: Final = 50  # Calls in which `mys3d undo` compares a bucket with its snapshots.
 # How often a node looks whether it needs ISA-L. A plan for shards that arrives with a snapshot wakes no duty.

@@ -21,7 +21,7 @@ from mys3d.admin.declared.differences import found
 from mys3d.admin.declared.memory import digest_of, memory_of
 from mys3d.admin.declared.needs import check_room, faults_of
 from mys3d.admin.declared.risks import Risk
-from mys3d.admin.declared.state import Key, State, User, lack_of
+from mys3d.admin.declared.state import Key, State, Thing, User, lack_of
 from mys3d.admin.declared.steps import Planner, Step, subject_of
 from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
@@ -184,8 +184,9 @@ def _left_behind(reader: Reader, planner: Planner) -> Iterator[Step]:
     """Report the users and keys that a file without the switch has added, and that the first managed one lacks."""
     known = set(memory_of(reader).known)
     for user in queries.users(reader) if known else ():
-        keys_of_user = [Key(name, user.name, ()) for name in queries.access_keys(reader, user.id)]
-        for thing in (User(user.name), *keys_of_user):
+        things: list[Thing] = [Key(name, user.name, ()) for name in queries.access_keys(reader, user.id)]
+        things.insert(0, User(user.name))
+        for thing in things:
             if digest_of(thing) in known and (subject := subject_of(thing)) not in planner.things:
                 step = Step(subject, None)
                 step.note(subject.table.removesuffix("s"), "one of an earlier file", "absent", is_kept=True)
