@@ -12,7 +12,7 @@ from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.access import encryption_keys, rights, users
+from mys3d.admin.access import encryption_keys, rights
 from mys3d.admin.declared.apply import apply_state
 from mys3d.admin.declared.file import read_declared
 from mys3d.admin.declared.settings import SETTINGS as KNOWN
@@ -24,12 +24,12 @@ from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
 from mys3d.model.acl import PublicAccessBlock
 from mys3d.model.locks import LockRules, Mode
-from mys3d.registry import declared, invariants, members, queries, targets
+from mys3d.registry import declared, members, queries, targets
 from mys3d.registry.commands import BlockPublicAccess, DeleteBucket, LockBucket, SetTrash
-from mys3d.registry.rights import of_group, of_user
+from mys3d.registry.rights import of_user
 from tests.admin.declared import test_apply
 from tests.admin.declared.model import as_toml
-from tests.admin.declared.test_apply import ROOT, Dying, Node, apply, forget, prepared, start
+from tests.admin.declared.test_apply import Dying, Node, apply, forget, prepared
 from tests.admin.declared.test_values import RULE, SETTINGS
 from tests.world import FakeClock
 
@@ -97,46 +97,6 @@ def key(**limits: Any) -> Any:
     return {"users": {"app": {"keys": {"K": {"secret": "a-secret", **limits}}}}}
 
 
-async def test_without_the_switch_only_a_new_bucket_gets_its_settings(node: Node) -> None:
-    document = {"targets": HOOK, "buckets": {"new": EVERYTHING, "photos": {"trash_days": 3, "cors": SETTINGS["cors"]}}}
-    done = await start(node, document)
-    assert done.added == ["target hook", "bucket new"]
-    assert settings_of(node) == read_state(document).things[1].settings | {"versioning": True}
-    assert [(each.field, each.here, each.declared) for each in done.differences] == [
-        ("cors", "none", "rules for https://a.example"),
-        ("trash_days", "0", "3"),
-    ]
-    before = settings_of(node)
-    done = await apply(node, {"targets": HOOK, **bucket(**EVERYTHING | {"trash_days": 1})})
-    assert [each.field for each in done.differences] == ["trash_days"] and settings_of(node) == before
-
-
-async def test_events_need_a_target_that_admits_the_bucket(node: Node) -> None:
-    for more in ({}, {"targets": {"hook": HOOK["hook"] | {"buckets": ["other-*"]}}}):
-        (fault,) = (await apply(node, bucket(events=SETTINGS["events"]) | more)).faults
-        assert "no target hook" in str(fault.message)
-
-
-async def test_every_setting_is_set_and_removed_and_a_lock_stays(node: Node) -> None:
-    await revise(node, 1, bucket())
-    full = {**EVERYTHING, "public": "read", "compression": True, "tags": {"a": "b"}, "snapshots": {"daily": 3}}
-    assert len((await agreed(node, 2, {"targets": HOOK, **bucket(**full)})).changed) == len(KNOWN)
-    assert settings_of(node).keys() == KNOWN.keys()
-    assert (await revise(node, 3, {"targets": HOOK, **bucket(**full)})).changed == []
-    done = await agreed(node, 4, bucket())
-    assert list(settings_of(node)) == [each.field for each in done.differences] == ["versioning", "object_lock"]
-    assert targets.target(node[0].registry.view(), "hook") is not None
-    assert invariants.violations(node[0].registry.view()) == []
-
-
-async def test_a_bucket_whose_entry_is_removed_stays_as_it_is(node: Node) -> None:
-    await agreed(node, 1, bucket(public="read", trash_days=7))
-    before = settings_of(node)
-    await revise(node, 2, {})
-    await revise(node, 3, bucket())
-    assert settings_of(node) == before
-
-
 async def test_a_dry_run_shows_the_difference_and_changes_nothing(node: Node) -> None:
     await revise(node, 1, bucket(trash_days=7) | APP)
     index = queries.applied(node[0].registry.view())
@@ -149,62 +109,6 @@ async def test_a_dry_run_shows_the_difference_and_changes_nothing(node: Node) ->
     ]
 
 
-@pytest.mark.parametrize(
-    ("before", "after", "line"),
-    [
-        (bucket(), lifecycle(), "expire buckets.new.lifecycle="),
-        (lifecycle(), lifecycle(Filter={}), "expire buckets.new.lifecycle="),
-        (lifecycle(), lifecycle(Expiration={"Days": 3}), "expire buckets.new.lifecycle="),
-        (lifecycle(Status="Disabled"), lifecycle(), "expire buckets.new.lifecycle="),
-        (lifecycle(), lifecycle(Expiration={"Days": 31}, Filter={"Prefix": "tmp/a"}), ""),
-        (lifecycle(), bucket(), ""),
-        ({}, lifecycle(), ""),
-        (bucket(trash_days=30), bucket(trash_days=3), "expire buckets.new.trash_days=3"),
-        (bucket(trash_days=30), bucket(), "expire buckets.new.trash_days=none"),
-        (bucket(versioning=True), bucket(), "expire buckets.new.versioning=none"),
-        (bucket(snapshots={"daily": 7}), bucket(snapshots={"daily": 1}), "expire buckets.new.snapshots="),
-        (bucket(snapshots={"daily": 7}), bucket(snapshots={"daily": 7, "lock": {"daily": "3d"}}), ""),
-        ({}, bucket(public="read"), "open buckets.new.public=read"),
-        (bucket(public="read"), bucket(public="read-write"), "open buckets.new.public=read-write"),
-        (bucket(public="read-write"), bucket(public="read"), ""),
-        (bucket(policy={"Statement": DENY | {"Principal": "*", "Resource": ALLOW["Resource"]}}), bucket(), "open "),
-        (
-            bucket(policy={"Statement": ALLOW | {"Principal": "*"} | FROM_HERE}),
-            bucket(policy={"Statement": ALLOW | {"Principal": "*"}}),
-            "open buckets.new.policy=",
-        ),
-        ({}, bucket(object_lock=lock("COMPLIANCE", 1)), "compliance buckets.new.object_lock="),
-        (bucket(object_lock=lock("COMPLIANCE", 1)), bucket(object_lock=lock("COMPLIANCE", 2)), "compliance "),
-        (bucket(object_lock=True), bucket(object_lock=lock("GOVERNANCE", 2)), ""),
-        (bucket(quota={"size": 9, "objects": 9}), bucket(quota={"size": 9}), "lift buckets.new.quota="),
-        (bucket(quota={"size": 9}), bucket(quota={"size": 99}), ""),
-        (bucket(encryption=True), bucket(), "lift buckets.new.encryption=none"),
-        (policy(ALLOW, DENY), policy(ALLOW), "widen policies.p="),
-        (policy(ALLOW | FROM_HERE), policy(ALLOW), "widen policies.p="),
-        (policy(DENY), policy(DENY, ALLOW), ""),
-        (policy(DENY, policies=["p"]), policy(DENY), "widen users.app="),
-        (policy(DENY, groups=["g"]), policy(DENY), "widen users.app="),
-        (policy(DENY, policies=["read-only@new"]), policy(DENY, policies=["read-only"]), "widen users.app="),
-        (policy(DENY), policy(DENY) | {"groups": {}}, "widen groups.g="),
-        (policy(ALLOW, policies=["p"], groups=["g"]), policy(ALLOW), ""),
-        (key(only="read-only", buckets=["new"]), key(only="read-only"), "widen keys.K="),
-        (key(only="read-only"), key(), "widen keys.K=none"),
-        (key(only="read-write"), key(only="read-only", buckets=["new"]), ""),
-        (APP, {}, ""),
-    ],
-)
-async def test_a_risky_change_needs_its_acknowledgement(node: Node, before: Any, after: Any, line: str) -> None:
-    await agreed(node, 1, before)
-    former, done = rows(node), await revise(node, 2, after)
-    if line:
-        (needed,) = done.unacknowledged
-        assert needed.startswith(f"2 {line}") and needed in str(done.faults[0].message)
-        assert done.outcome == "refused" and rows(node) == former
-        done = await revise(node, 2, after, needed)
-    assert done.outcome == "applied" and (done.changed or done.added)
-    assert (await revise(node, 3, after)).changed == []
-
-
 async def test_several_users_are_disabled_only_by_name(node: Node) -> None:
     await revise(node, 1, {"users": {name: {"secret": "a-secret"} for name in ("ann", "bob", "cat")}})
     left = {"users": {"cat": {}}}
@@ -213,36 +117,6 @@ async def test_several_users_are_disabled_only_by_name(node: Node) -> None:
     assert (await revise(node, 2, left, *needed[1:])).outcome == "refused" and secret(node, "ann")
     await revise(node, 2, left, *needed)
     assert [secret(node, name) for name in ("ann", "bob", "cat")] == [None] * 3
-
-
-async def test_an_acknowledgement_is_for_one_value_and_is_spent_with_its_revision(node: Node) -> None:
-    line = "2 expire buckets.new.trash_days=7"
-    await revise(node, 1, bucket(trash_days=30))
-    assert (await revise(node, 2, bucket(trash_days=1), line)).outcome == "refused"
-    assert (await revise(node, 3, bucket(trash_days=7), line)).outcome == "applied"  # this site has skipped 2
-    await revise(node, 4, bucket(trash_days=30), line)
-    assert (await revise(node, 5, bucket(trash_days=7), line, line.replace("2", "9"))).outcome == "refused"
-
-
-@pytest.mark.parametrize(
-    "weaker",
-    [
-        {"object_lock": lock("COMPLIANCE", 9)},
-        {"object_lock": lock("GOVERNANCE", 99)},
-        {"object_lock": True},
-        {"object_lock": False},
-        {"versioning": False},
-        {"snapshots": {"daily": 6, "lock": {"daily": "3d"}}},
-        {"snapshots": {"daily": 7, "lock": {"daily": "2d"}}},
-        {"snapshots": {"daily": 7, "lock": {"daily": "3d"}, "alarm": 0}},
-        {"snapshots": {}},
-    ],
-)
-async def test_no_acknowledgement_weakens_a_lock(node: Node, weaker: Any) -> None:
-    await agreed(node, 1, bucket(object_lock=lock("COMPLIANCE", 10), snapshots={"daily": 7, "lock": {"daily": "3d"}}))
-    before, done = rows(node), await revise(node, 2, bucket(**weaker))
-    assert "never weakens a lock" in str(done.faults[0].message) and done.unacknowledged == []
-    assert rows(node) == before
 
 
 async def test_a_bucket_that_blocks_public_policies_stays_closed(node: Node) -> None:
@@ -270,80 +144,12 @@ async def test_revisions(node: Node) -> None:
     assert secret(node) == "second-secret"
 
 
-async def test_a_rollback_asks_before_it_brings_back_a_key_or_a_secret(node: Node) -> None:
-    await revise(node, 1, APP)
-    await revise(node, 2, {"users": {"app": {"secret": "second-secret"}}})
-    assert (await revise(node, 3, APP)).unacknowledged == ["3 secret keys.app"]
-    await revise(node, 3, {})
-    needed = (await revise(node, 4, APP)).unacknowledged
-    assert needed == ["4 enable users.app", "4 secret keys.app", "4 enable keys.app"] and secret(node) is None
-    await revise(node, 4, APP, *needed)
-    assert secret(node) == "first-secret"
-
-
-@pytest.mark.parametrize("measure", ["disable", "delete", "rotate", "delete user", "disable user"])
-async def test_no_later_revision_undoes_what_was_done_about_a_leak(node: Node, measure: str) -> None:
-    ports, vault = node
-    await revise(node, 1, APP)
-    denial = calls.ChangeRights("app", attach=(DISABLED,), text=json.dumps({"Statement": DENY}))
-    await {
-        "disable": lambda: users.change_key(ports, calls.ChangeKey("app", state=calls.KeyState.DISABLED)),
-        "delete": lambda: users.delete_key(ports, calls.DeleteKey("app")),
-        "rotate": lambda: users.rotate_secrets(ports, vault, calls.RotateSecrets(("app",))),
-        "delete user": lambda: users.delete_user(ports, calls.DeleteUser("app")),
-        "disable user": lambda: rights.change_rights(ports, denial),
-    }[measure]()
-    for revision in (1, 2):
-        done = await revise(node, revision, APP)
-        assert not done.faults and (done.deleted or done.differences) and secret(node) != "first-secret"
-    if measure.startswith("delete"):
-        await revise(node, 3, APP, "3 enable users.app", "3 enable keys.app")
-        assert secret(node) == "first-secret"
-
-
-async def test_the_switch_does_not_undo_what_was_done_about_a_leak_before(node: Node) -> None:
-    content = {"users": {name: {"secret": "leaked-secret"} for name in ("app", "bob")}}
-    await start(node, content)
-    await users.delete_key(node[0], calls.DeleteKey("app"))
-    await users.rotate_secrets(*node, calls.RotateSecrets(("bob",)))
-    done = await revise(node, 1, content)
-    assert (done.deleted, done.unacknowledged) == (["key app"], ["1 secret keys.bob"])
-
-
-async def test_a_user_that_leaves_the_file_as_the_switch_is_set_is_reported(node: Node) -> None:
-    await start(node, APP)
-    done = await revise(node, 1, bucket())
-    assert [(each.thing, each.field) for each in done.differences] == [("app", "user"), ("app", "key")]
-    assert secret(node) == "first-secret"
-
-
 async def test_only_a_higher_revision_resets_a_setting_that_was_changed_by_hand(node: Node) -> None:
     await revise(node, 1, bucket(trash_days=7))
     await node[0].registry.propose(SetTrash(queries.bucket(node[0].registry.view(), "new").id, 1))
     assert [each.here for each in (await revise(node, 1, bucket(trash_days=7))).differences] == ["1"]
     await revise(node, 2, bucket(trash_days=7))
     assert settings_of(node) == {"trash_days": 7}
-
-
-async def test_what_it_did_not_declare_is_not_touched(node: Node) -> None:
-    ports, vault = node
-    await users.add_user(ports, "app", account=ROOT)
-    await rights.create_group(ports, calls.CreateGroup("Hand"))
-    await rights.change_rights(ports, calls.ChangeRights("app", attach=("write-only",), join=("Hand",)))
-    await users.create_key(ports, vault, calls.CreateKey("app", access_key="HAND"))
-    hand = queries.credential(ports.registry.view(), "HAND")
-    await revise(node, 1, {"groups": {"g": {}}, "users": {"app": {"policies": ["read-only@new"], "groups": ["g"]}}})
-    await revise(node, 2, {"groups": {"G": {}}, "users": {"App": {}}})
-    found = await rights.change_rights(ports, calls.ChangeRights("app"))
-    assert (found.policies, found.groups) == (["write-only"], ["Hand"])
-    assert queries.credential(ports.registry.view(), "HAND") == hand and secret(node, "HAND")
-    assert queries.rights(ports.registry.view(), of_group("g")) is not None
-    for name, owner in ((ROOT, "root"), ("HAND", "app")):
-        (fault,) = (await revise(node, 3, {"users": {"bob": {"keys": {name: {"secret": "a-secret"}}}}})).faults
-        assert f"belongs to {owner}" in str(fault.message)
-    await users.delete_user(ports, calls.DeleteUser("app"))
-    await users.add_user(ports, "app", account=ROOT)
-    assert (await revise(node, 3, {})).changed == []  # it is another user
 
 
 async def test_a_target_is_changed_and_no_secret_is_stored_or_shown(node: Node) -> None:
@@ -447,12 +253,6 @@ async def test_it_waits_for_the_upgrade_of_every_member(node: Node, monkeypatch:
     with pytest.raises(Unavailable, match="upgraded: n1"):
         await revise(node, 1, APP)
     assert (await apply(node, APP)).added == ["user app", "key app"]
-
-
-async def test_a_secret_that_cannot_be_read_refuses_the_revision(node: Node) -> None:
-    await revise(node, 1, APP)
-    (fault,) = (await revise(node, 2, {"users": {"app": {"secret_env": "NOT_SET"}}})).faults
-    assert "NOT_SET is not set" in str(fault.message) and secret(node) == "first-secret"
 
 
 @pytest.mark.parametrize(

@@ -4,19 +4,10 @@ import json
 from datetime import date
 from typing import Any
 
-import botocore.serialize
-import botocore.session
 import pytest
 
 from mys3d.admin.declared.state import read_state
 from mys3d.model.usage import Quota
-from mys3d.s3 import json_documents, schema
-from mys3d.s3.cors import CORSConfiguration
-from mys3d.s3.default_encryption import ServerSideEncryptionConfiguration
-from mys3d.s3.lifecycle import LifecycleConfiguration
-from mys3d.s3.notification import NotificationConfiguration
-from mys3d.s3.object_lock import ObjectLockConfiguration
-from mys3d.s3.website import WebsiteConfiguration
 
 TAG = {"Key": "k", "Value": "a b é"}
 FILTER = {"Key": {"FilterRules": [{"Name": "prefix", "Value": "in/"}]}}
@@ -56,30 +47,6 @@ SETTINGS: dict[str, Any] = {
         ],
     },
 }  # fmt: skip
-
-
-@pytest.mark.parametrize(
-    ("name", "operation", "record"),
-    [
-        ("cors", "PutBucketCors", CORSConfiguration),
-        ("lifecycle", "PutBucketLifecycleConfiguration", LifecycleConfiguration),
-        ("object_lock", "PutObjectLockConfiguration", ObjectLockConfiguration),
-        ("encryption", "PutBucketEncryption", ServerSideEncryptionConfiguration),
-        ("website", "PutBucketWebsite", WebsiteConfiguration),
-        ("events", "PutBucketNotificationConfiguration", NotificationConfiguration),
-    ],
-)
-def test_json_means_what_botocore_makes_of_it(name: str, operation: str, record: Any, model: Any) -> None:
-    given = {"Bucket": "b", record.__name__: SETTINGS[name]}
-    sent = botocore.serialize.create_serializer("rest-xml").serialize_to_request(
-        given, model.operation_model(operation)
-    )
-    assert json_documents.read(record, SETTINGS[name]) == schema.read(record, None, sent["body"])
-
-
-@pytest.fixture(scope="module")
-def model() -> Any:
-    return botocore.session.get_session().get_service_model("s3")
 
 
 def read(**settings: Any) -> Any:

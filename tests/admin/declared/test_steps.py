@@ -1,0 +1,85 @@
+"""A managed file takes back only what it declared, and undoes no emergency measure."""
+
+import json
+
+import pytest
+
+from mys3d.admin import calls
+from mys3d.admin.access import rights, users
+from mys3d.model.access import DISABLED
+from mys3d.registry import queries
+from mys3d.registry.rights import of_group
+from tests.admin.declared import test_apply
+from tests.admin.declared.test_apply import ROOT, Node
+from tests.admin.declared.test_managed import APP, DENY, agreed, bucket, revise, secret, settings_of
+
+node = test_apply.node  # a fixture
+
+
+async def test_a_rollback_asks_before_it_brings_back_a_key_or_a_secret(node: Node) -> None:
+    await revise(node, 1, APP)
+    await revise(node, 2, {"users": {"app": {"secret": "second-secret"}}})
+    assert (await revise(node, 3, APP)).unacknowledged == ["3 secret keys.app"]
+    await revise(node, 3, {})
+    needed = (await revise(node, 4, APP)).unacknowledged
+    assert needed == ["4 enable users.app", "4 secret keys.app", "4 enable keys.app"] and secret(node) is None
+    await revise(node, 4, APP, *needed)
+    assert secret(node) == "first-secret"
+
+
+@pytest.mark.parametrize("measure", ["disable", "delete", "rotate", "delete user", "disable user"])
+async def test_no_later_revision_undoes_what_was_done_about_a_leak(node: Node, measure: str) -> None:
+    ports, vault = node
+    await revise(node, 1, APP)
+    denial = calls.ChangeRights("app", attach=(DISABLED,), text=json.dumps({"Statement": DENY}))
+    await {
+        "disable": lambda: users.change_key(ports, calls.ChangeKey("app", state=calls.KeyState.DISABLED)),
+        "delete": lambda: users.delete_key(ports, calls.DeleteKey("app")),
+        "rotate": lambda: users.rotate_secrets(ports, vault, calls.RotateSecrets(("app",))),
+        "delete user": lambda: users.delete_user(ports, calls.DeleteUser("app")),
+        "disable user": lambda: rights.change_rights(ports, denial),
+    }[measure]()
+    for revision in (1, 2):
+        done = await revise(node, revision, APP)
+        assert not done.faults and (done.deleted or done.differences) and secret(node) != "first-secret"
+    if measure.startswith("delete"):
+        await revise(node, 3, APP, "3 enable users.app", "3 enable keys.app")
+        assert secret(node) == "first-secret"
+
+
+async def test_what_it_did_not_declare_is_not_touched(node: Node) -> None:
+    ports, vault = node
+    await users.add_user(ports, "app", account=ROOT)
+    await rights.create_group(ports, calls.CreateGroup("Hand"))
+    await rights.change_rights(ports, calls.ChangeRights("app", attach=("write-only",), join=("Hand",)))
+    await users.create_key(ports, vault, calls.CreateKey("app", access_key="HAND"))
+    hand = queries.credential(ports.registry.view(), "HAND")
+    await revise(node, 1, {"groups": {"g": {}}, "users": {"app": {"policies": ["read-only@new"], "groups": ["g"]}}})
+    await revise(node, 2, {"groups": {"G": {}}, "users": {"App": {}}})
+    found = await rights.change_rights(ports, calls.ChangeRights("app"))
+    assert (found.policies, found.groups) == (["write-only"], ["Hand"])
+    assert queries.credential(ports.registry.view(), "HAND") == hand and secret(node, "HAND")
+    assert queries.rights(ports.registry.view(), of_group("g")) is not None
+    for name, owner in ((ROOT, "root"), ("HAND", "app")):
+        (fault,) = (await revise(node, 3, {"users": {"bob": {"keys": {name: {"secret": "a-secret"}}}}})).faults
+        assert f"belongs to {owner}" in str(fault.message)
+    await users.delete_user(ports, calls.DeleteUser("app"))
+    await users.add_user(ports, "app", account=ROOT)
+    assert (await revise(node, 3, {})).changed == []  # it is another user
+
+
+async def test_a_bucket_whose_entry_is_removed_stays_as_it_is(node: Node) -> None:
+    await agreed(node, 1, bucket(public="read", trash_days=7))
+    before = settings_of(node)
+    await revise(node, 2, {})
+    await revise(node, 3, bucket())
+    assert settings_of(node) == before
+
+
+async def test_an_acknowledgement_is_for_one_value_and_is_spent_with_its_revision(node: Node) -> None:
+    line = "2 expire buckets.new.trash_days=7"
+    await revise(node, 1, bucket(trash_days=30))
+    assert (await revise(node, 2, bucket(trash_days=1), line)).outcome == "refused"
+    assert (await revise(node, 3, bucket(trash_days=7), line)).outcome == "applied"  # this site has skipped 2
+    await revise(node, 4, bucket(trash_days=30), line)
+    assert (await revise(node, 5, bucket(trash_days=7), line, line.replace("2", "9"))).outcome == "refused"
