@@ -133,6 +133,23 @@ def test_three_nodes_with_the_same_file_start_at_once(tools: Any, run: Any, tmp_
     assert (tmp_path / "log").read_text().count("'bucket photos'") >= 1
 
 
+def derived_clients(tools: Any, endpoint: str, data: tuple[str, ...]) -> list[Any]:
+    """With a key of the user `app` that is made by hand, and with a session of that key."""
+    made = json.loads(tools.run_mys3d("key", "create", "app", "--json", *data).stdout)
+    by_hand = {"aws_access_key_id": made["access_key"], "aws_secret_access_key": made["secret_key"]}
+    sts = boto3.client("sts", endpoint_url=endpoint, region_name="us-east-1", **by_hand)
+    got = sts.get_session_token()["Credentials"]
+    names = {
+        "aws_access_key_id": "AccessKeyId",
+        "aws_secret_access_key": "SecretAccessKey",
+        "aws_session_token": "SessionToken",
+    }
+    return [
+        boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", **keys)
+        for keys in (by_hand, {name: got[field] for name, field in names.items()})
+    ]
+
+
 @pytest.mark.slow
 def test_the_managed_file_of_the_reference_from_its_first_revision_to_a_restore(
     tools: Any, run: Any, tmp_path: Path
@@ -161,19 +178,7 @@ def test_the_managed_file_of_the_reference_from_its_first_revision_to_a_restore(
         file.write_text(text)
         return json.loads(tools.run_mys3d("apply", str(file), "--json", *(more or data)).stdout)
 
-    made = json.loads(tools.run_mys3d("key", "create", "app", "--json", *data).stdout)
-    by_hand = {"aws_access_key_id": made["access_key"], "aws_secret_access_key": made["secret_key"]}
-    sts = boto3.client("sts", endpoint_url=endpoint, region_name="us-east-1", **by_hand)
-    got = sts.get_session_token()["Credentials"]
-    names = {
-        "aws_access_key_id": "AccessKeyId",
-        "aws_secret_access_key": "SecretAccessKey",
-        "aws_session_token": "SessionToken",
-    }
-    clients = [
-        boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", **keys)
-        for keys in (by_hand, {name: got[field] for name, field in names.items()})
-    ]
+    clients = derived_clients(tools, endpoint, data)
     (tmp_path / "app.secret").write_text("the-second-secret\n")
     assert apply(first)["outcome"] == "refused"
     assert apply(first.replace("revision = 1", "revision = 2"))["outcome"] == "applied"
