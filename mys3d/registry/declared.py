@@ -37,6 +37,7 @@ Change = (
     | SetSnapshotSchedule
     | SetTrash
 )
+_MALFORMED: Final = "a malformed change of a declared file"
 _CHANGED: Final = "it was changed at the same time: try again"
 
 
@@ -106,7 +107,7 @@ class BeginRevision(msgspec.Struct, frozen=True, array_like=True, tag="declared-
     digest: bytes
 
     def fault(self) -> str:
-        return faults.number(self.revision) or ("" if len(self.digest) <= limits.sealed_key_bytes_max else "a digest")
+        return faults.number(self.revision) or ("" if len(self.digest) <= limits.sealed_key_bytes_max else _MALFORMED)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         before = managed(tx)
@@ -129,13 +130,13 @@ class ApplyDeclared(msgspec.Struct, frozen=True, array_like=True, tag="declared"
 
     def fault(self) -> str:
         if max(len(self.changes), len(self.expected)) > limits.import_step_changes_max:
-            return f"{len(self.changes)} changes of {len(self.expected)} items"
+            return _MALFORMED
         if self.before and self.after and self.before.subject != self.after.subject:
-            return "records of two subjects"
+            return _MALFORMED
         if (self.finishes or self.after) and not self.revision:
-            return "a record without a revision"
+            return _MALFORMED
         if self.after and self.after.format != FORMAT:
-            return f"a record of format {self.after.format}"
+            return _MALFORMED
         found = (*(faults.number(item.bucket) for item, _ in self.expected), *(each.fault() for each in self.changes))
         return faults.number(self.revision) or faults.number(self.finished) or next(filter(None, found), "")
 
