@@ -12,3 +12,4 @@ kubernetes_zone_attempts: Final = 5  # Attempts to read the labels of a machine;
 kubernetes_exec_seconds: Final = 120.0  # The timeout of a command that the controller runs in a pod.
 kubernetes_retry_seconds: Final = 15.0  # How often the controller tries a step again while no pod changes.
 kubernetes_complaint_chars_max: Final = 8000  # How much of the error output of such a command is published.
+kubernetes_apply_seconds: Final = 3600.0  # How long the Job of the chart waits for the declared file to be applied.

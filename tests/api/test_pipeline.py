@@ -214,7 +214,7 @@ def test_the_calls_of_the_admin_api_that_grant_are_known() -> None:
     assert {case.name for case in GRANTING if case.api == "console"} == {
         "backup-schedule-set", "backup-schedule-resume", "backup-schedule-run",
         "apply", "backup-rows", "console-link", "handover", "key-change", "key-create", "key-root", "key-rotate",
-        "policy-put", "replication-add", "rights", "target-add", "token", "user-create", "user-password",
+        "key-secret", "policy-put", "replication-add", "rights", "target-add", "token", "user-create", "user-password",
         "alerts-set", "disk-add", "disk-replace", "disk-remove", "import-begin", "import-confirm", "takeover-accept",
     }  # fmt: skip
 

@@ -62,7 +62,8 @@ def without_json(command: click.Command, words: str) -> Iterator[str]:
 
 def test_every_command_that_prints_a_result_has_json(mys3d: Any) -> None:
     run_until_stopped, print_text = {"dev", "start", "join", "kubernetes rollout"}, {"help", "completion"}
-    assert set(without_json(root, "")) == run_until_stopped | print_text
+    of_the_chart = {"kubernetes check", "kubernetes apply", "kubernetes apply-here"}
+    assert set(without_json(root, "")) == run_until_stopped | print_text | of_the_chart
     assert json.loads(mys3d("version", "--json").stdout).keys() == {"version", "python"}
     assert json.loads(mys3d("config", "check", "--json").stdout)["capacity_bytes"] is None
 

@@ -13,9 +13,12 @@ from mys3d.cli.kubernetes.rollout import NO_TOKEN_EXIT_CODE
 from mys3d.config.settings import BY_VARIABLE, OTHER_VARIABLES
 from mys3d.node.identity.rejoining import REMOVED_NAME
 from mys3d.web.health import HEALTH_PATH
+from tests.clients.cache import go_source
 from tests.docker.chart import CHART, VALUES, helm, objects, parent_chart
+from tests.outside import kubernetes
 
 ROOT = Path(__file__).resolve().parents[2]
+OPERATOR = "github.com/prometheus-operator/prometheus-operator@v0.75.2"
 EVERYTHING: dict[str, Any] = {
     "nodes": 5,
     "rootKeySecret": "root",
@@ -23,6 +26,10 @@ EVERYTHING: dict[str, Any] = {
     "metricsTokenSecret": "metrics",
     "environment": {"MYS3D_BUCKET": "demo", "MYS3D_GUESS_TYPES": False},
     "storage": {"size": "2Ti", "class": "fast"},
+    "ingress": {"enabled": True, "host": "s3.example.org", "className": "a", "tlsSecret": "public"},
+    "podMonitor": {"enabled": True, "labels": {"release": "watch"}},
+    "declared": {"users": {"app": {}}},
+    "applicationSecrets": [{"name": "app-s3", "accessKey": "app"}],
     "nodeSelector": {"disk": "ssd"},
     "tolerations": [{"key": "storage", "operator": "Exists"}],
 }
@@ -201,6 +208,10 @@ def test_the_zone_is_that_of_the_kubernetes_node_even_if_the_machine_has_another
         ({"spread": {"machines": "always"}}, "'auto', 'required', 'preferred'"),
         ({"storage": {"size": "100GB"}}, "/storage/size"),
         ({"extraEnv": [{"name": "A", "value": 5}]}, "want string"),
+        ({"ingress": {"enabled": True}}, "ingress.host has to name"),
+        ({"podMonitor": {"enabled": True}}, "needs metricsTokenSecret"),
+        ({"applicationSecrets": [{"name": "a", "accessKey": "a"}]}, "`declared`, which is empty"),
+        ({"declaredSecrets": {"A": {"name": "a"}}}, "missing property 'key'"),
         ({"image": {"tag": "0.1.0"}}, "needs an image of its own release"),
     ],
 )
@@ -247,3 +258,28 @@ def test_subcharts_keep_the_name_of_the_release_unless_they_are_given_another(tm
     assert "store" not in str([each for (_, name), each in found.items() if "cold" in name])
     assert "would both be called store" in helm("template", "store", parent).stderr
     assert "at most 52 characters" in helm("template", "store", CHART, nameOverride="a" * 50).stderr
+
+
+@pytest.mark.campaign
+def test_a_declared_file_changes_no_node_and_each_version_has_jobs_of_other_names() -> None:
+    first, second = (objects(declared={"buckets": {name: {}}}) for name in ("one", "two"))
+    assert first["StatefulSet", "store"] == objects()["StatefulSet", "store"]
+    jobs = [{name for kind, name in each if kind == "Job"} for each in (first, second)]
+    assert (len(jobs[0]), jobs[0] & jobs[1]) == (2, set())
+    assert sum(kind == "Job" for kind, _ in objects(nodes=0, declared={"buckets": {}})) == 1, "none waits for a node"
+
+
+@pytest.mark.campaign
+def test_the_api_server_and_the_definition_of_the_prometheus_operator_accept_all_objects() -> None:
+    definition = go_source(OPERATOR) / "example/prometheus-operator-crd/monitoring.coreos.com_podmonitors.yaml"
+    found = objects(**EVERYTHING)
+    with kubernetes.running() as plane:
+        plane.kubectl("create", "namespace", "apps")
+        plane.kubectl("create", "--filename", definition)
+        plane.kubectl("wait", "--for=condition=Established", "--filename", definition)
+        plane.kubectl("create", "--validate=strict", "-n", "apps", "-f", "-", stdin=yaml.safe_dump_all(found.values()))
+    monitor, (rule,) = found["PodMonitor", "store"], found["Ingress", "store"]["spec"]["rules"]
+    assert monitor["spec"]["selector"] == pods()["selector"]
+    assert monitor["metadata"]["labels"]["release"] == "watch"
+    assert rule["http"]["paths"][0]["backend"]["service"] == {"name": "store", "port": {"name": "s3"}}
+    assert variables(**EVERYTHING)["MYS3D_ENDPOINT"] == f"https://{rule['host']}"

@@ -124,7 +124,14 @@ class Container:
         enter = ["nsenter", f"--target={pid}", "--net", "--mount", "--uts", "--root", "--wd"]
         words = [*enter, *self._as_user(command)]
         return subprocess.run(
-            words, env=self.environment, input=stdin, capture_output=True, text=True, timeout=120, check=False
+            words,
+            env=self.environment,
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+            start_new_session=True,
         )
 
     def _as_user(self, command: Sequence[str]) -> list[str]:

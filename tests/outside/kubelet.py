@@ -2,12 +2,13 @@
 
 It runs what the real scheduler has assigned: init containers, commands, readiness probes and preStop hooks, with the
 variables and volumes of the pod's specification. It restarts containers, reports their state to the real API server,
-and serves `pods/exec`. It ignores resources, and startup and liveness probes. Volumes can follow their pod to any
-machine.
+and serves logs and `pods/exec`. It ignores resources, and startup and liveness probes.
+Volumes can follow their pod to any machine.
 """
 
 import base64
 import itertools
+import math
 import os
 import re
 import signal
@@ -53,8 +54,9 @@ def timestamp(precision: str = "seconds") -> str:
 
 class Kubelet:
     def __init__(self, plane: ControlPlane, folder: Path, images: Mapping[str, Image]) -> None:
-        self.plane, self.folder, self.images = plane, folder, images
+        self.plane, self.folder, self.images = plane, folder, dict(images)
         self.pods: dict[str, RunningPod] = {}  # the newest one of each name
+        self.claims: dict[str, Path] = {}  # the volume of the newest one of each name
         self.stops: list[Stop] = []
         self.held: set[str] = set()  # the containers of these pods are killed, and do not start
         self.errors: list[BaseException] = []
@@ -92,13 +94,14 @@ class Kubelet:
         thread.start()
         self._threads.append(thread)
 
+    def beat(self) -> None:
+        """In a thread of its own: a machine that misses its heartbeats would never get a pod again."""
+        while not self.is_ending.wait(HEARTBEAT_SECONDS):
+            for name in list(self._machines):
+                self.plane.api("PATCH", f"{_LEASES}/{name}", {"spec": {"renewTime": timestamp("microseconds")}})
+
     def run(self) -> None:
-        beaten = 0.0
         while not self.is_ending.wait(TICK_SECONDS):
-            if time.monotonic() - beaten > HEARTBEAT_SECONDS:
-                beaten = time.monotonic()
-                for name in list(self._machines):
-                    self.plane.api("PATCH", f"{_LEASES}/{name}", {"spec": {"renewTime": timestamp("microseconds")}})
             self._provision()
             self._synchronise(self.plane.api("GET", "/api/v1/pods")["items"])
 
@@ -107,7 +110,7 @@ class Kubelet:
 
         def answer(connection: socket.socket) -> None:
             with suppress(OSError):  # the controller was stopped
-                kubelet_exec.answer(connection, context, self._execute)
+                kubelet_exec.answer(connection, context, self._execute, lambda pod: self.pods[pod].log.read_bytes())
 
         with socket.create_server((GATEWAY, _PORT)) as listener:
             listener.settimeout(TICK_SECONDS)
@@ -129,6 +132,7 @@ class Kubelet:
             path = self.folder / "volumes" / metadata["uid"]
             if not path.exists():
                 path.mkdir(parents=True)
+                self.claims[metadata["name"]] = path
                 volume = {
                     "capacity": spec["resources"]["requests"],
                     "accessModes": spec["accessModes"],
@@ -145,7 +149,8 @@ class Kubelet:
                 self.pods[name] = RunningPod(self, document, Network(next(self._numbers)))
                 self.start_thread(self.pods[name].run)
         deleted = {each["metadata"]["uid"] for each in documents if "deletionTimestamp" in each["metadata"]}
-        stopping = [pod for pod in self.pods.values() if pod.uid in deleted and not pod.is_deleted.is_set()]
+        staying = {each["metadata"]["uid"] for each in documents} - deleted  # a finished pod goes at once
+        stopping = [pod for pod in self.pods.values() if pod.uid not in staying and not pod.is_deleted.is_set()]
         for pod in stopping:
             if pod.is_ready and pod.domain:
                 self.stops.append(Stop(pod.name, self._unready_beside(pod)))
@@ -187,6 +192,10 @@ class RunningPod:
         return self.is_ready and not self.is_deleted.is_set()
 
     @property
+    def _runs_once(self) -> bool:
+        return bool(self.spec["restartPolicy"] == "Never")
+
+    @property
     def running_container(self) -> str:
         running = self._running
         return running[0] if running is not None and running[1].has_started(running[2].pid) else ""
@@ -206,8 +215,8 @@ class RunningPod:
                 self._pause(RESTART_SECONDS)
         (main,) = self.spec["containers"]
         while not self._is_over():
-            self._run_container(main, volumes)
-            self._pause(RESTART_SECONDS)
+            has_run = self._run_container(main, volumes) is not None
+            self._pause(math.inf if has_run and self._runs_once else RESTART_SECONDS)
         self.network.remove()
         if self.is_deleted.is_set():
             self._unless_gone("DELETE", "", {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}})
@@ -226,7 +235,13 @@ class RunningPod:
         if image is None or self.name in self._kubelet.held:
             self._report(status, {"waiting": {"reason": "ImagePullBackOff" if image is None else "CrashLoopBackOff"}})
             return None
-        container = self._container(spec, image, volumes)
+        try:
+            container = self._container(spec, image, volumes)
+        except ApiError as error:
+            if error.status != 404:
+                raise
+            self._report(status, {"waiting": {"reason": "CreateContainerConfigError"}})
+            return None
         process = container.start([_expanded(word, container.environment) for word in spec["command"]], self.log)
         self._running = (spec["name"], container, process)
         try:
@@ -240,7 +255,7 @@ class RunningPod:
                 os.killpg(process.pid, signal.SIGKILL)
             code = process.wait()
         ended = {"terminated": {"exitCode": code if code >= 0 else 128 - code}}
-        if code == 0 and spec not in self.spec["containers"]:
+        if self._runs_once or (code == 0 and spec not in self.spec["containers"]):
             self._report(status, ended)
         else:
             status["lastState"] = ended
@@ -294,8 +309,11 @@ class RunningPod:
         status |= {"state": state, "ready": is_ready}
         initial = [self._statuses[each["name"]] for each in self.spec.get("initContainers", ())]
         ready = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": self._ready_changed_at}
+        phase = "Running" if all("terminated" in each["state"] for each in initial) else "Pending"
+        if self._runs_once and "terminated" in state:
+            phase = "Failed" if state["terminated"]["exitCode"] else "Succeeded"
         report = {
-            "phase": "Running" if all("terminated" in each["state"] for each in initial) else "Pending",
+            "phase": phase,
             "podIP": self.network.address,
             "podIPs": [{"ip": self.network.address}],
             "conditions": [{"type": "PodScheduled", "status": "True"}, ready],
@@ -308,7 +326,7 @@ class RunningPod:
         try:
             self._api(method, f"{self._base}/pods/{self.name}{part}", body)
         except ApiError as error:
-            if error.status not in (404, 409):
+            if error.status not in (404, 409) and "metadata.uid" not in str(error):  # that of its successor
                 raise
 
     def _container(self, spec: dict[str, Any], image: Image, volumes: Mapping[str, Path]) -> Container:
@@ -338,7 +356,7 @@ class RunningPod:
         )
 
     def _volume(self, spec: dict[str, Any]) -> Path:
-        path = self.folder / spec["name"]
+        path = Path(spec["hostPath"]["path"]) if "hostPath" in spec else self.folder / spec["name"]
         if claim := spec.get("persistentVolumeClaim"):
             bound = self._api("GET", f"{self._base}/persistentvolumeclaims/{claim['claimName']}")
             path = self._kubelet.folder / "volumes" / bound["metadata"]["uid"]
@@ -380,8 +398,8 @@ def _expanded(text: str, environment: Mapping[str, str]) -> str:
 @contextmanager
 def running(plane: ControlPlane, folder: Path, images: Mapping[str, Image]) -> Iterator[Kubelet]:
     kubelet = Kubelet(plane, folder, images)
-    kubelet.start_thread(kubelet.run)
-    kubelet.start_thread(kubelet.serve)
+    for work in (kubelet.beat, kubelet.run, kubelet.serve):
+        kubelet.start_thread(work)
     try:
         yield kubelet
     finally:

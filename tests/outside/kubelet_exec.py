@@ -1,4 +1,4 @@
-"""The port of the stand-in kubelet, to which the real API server passes on `pods/exec` over a WebSocket."""
+"""The port of the stand-in kubelet, to which the real API server passes on requests for logs and `pods/exec`."""
 
 import json
 import socket
@@ -26,11 +26,20 @@ def server_context(folder: Path) -> ssl.SSLContext:
     return context
 
 
-def answer(plain: socket.socket, context: ssl.SSLContext, run: Run) -> None:
-    """Run one command. Its input has to come in one message. Raises OSError if the client goes away."""
+def answer(plain: socket.socket, context: ssl.SSLContext, run: Run, log_of: Callable[[str], bytes]) -> None:
+    """Send the log of a pod, or run a command, whose input has to come in one message.
+
+    Raises OSError if the client goes away.
+    """
     plain.settimeout(60)
     with plain, context.wrap_socket(plain, server_side=True) as secure:
+        head = secure.recv(65536)
+        if head.startswith(b"GET /containerLogs/"):
+            log = log_of(head.split(b"/")[3].decode())
+            secure.sendall(b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: %d\r\n\r\n%s" % (len(log), log))
+            return
         connection = wsproto.WSConnection(wsproto.ConnectionType.SERVER)
+        connection.receive_data(head)
         received = _events(secure, connection)
         request = next(received)
         assert isinstance(request, events.Request)
@@ -47,7 +56,7 @@ def answer(plain: socket.socket, context: ssl.SSLContext, run: Run) -> None:
 def _streams(run: Run, pod: str, container: str, command: Sequence[str], stdin: str) -> dict[int, str]:
     try:
         done = run(pod, container, command, stdin)
-    except LookupError as error:
+    except (LookupError, subprocess.TimeoutExpired) as error:
         return {STATUS: json.dumps({"status": "Failure", "message": str(error)})}
     causes = [{"reason": "ExitCode", "message": str(done.returncode)}]
     status = {"status": "Failure", "details": {"causes": causes}} if done.returncode else {"status": "Success"}
@@ -55,6 +64,7 @@ def _streams(run: Run, pod: str, container: str, command: Sequence[str], stdin: 
 
 
 def _events(secure: socket.socket, connection: wsproto.WSConnection) -> Iterator[events.Event]:
+    yield from connection.events()
     while piece := secure.recv(65536):
         connection.receive_data(piece)
         yield from connection.events()

@@ -1,5 +1,6 @@
 """A release of the Helm chart as its operator sees it, and a client that writes to it meanwhile."""
 
+import base64
 import json
 import os
 import re
@@ -30,20 +31,23 @@ NAME: Final = "store"
 class Release:
     plane: ControlPlane
     kubelet: Kubelet
+    name: str = NAME  # of its StatefulSet
     objects: dict[str, bytes] = field(default_factory=dict)  # all that was acknowledged
     failures: list[str] = field(default_factory=list)
 
     def install(self, *values: str, chart: Path = CHART) -> None:
         keys = (f"--from-literal=access_key={ACCESS_KEY}", f"--from-literal=secret_key={SECRET_KEY}")
         self.plane.kubectl("create", "secret", "generic", "root", *keys)
-        self.plane.helm("install", NAME, chart, f"--set=rootKeySecret=root,environment.MYS3D_BUCKET={BUCKET}", *values)
+        self.plane.helm(
+            "install", self.name, chart, f"--set=rootKeySecret=root,environment.MYS3D_BUCKET={BUCKET}", *values
+        )
         self.until(lambda: self.is_ready(0), "the first node is ready")
         if chart != CHART:
             self.hand_tokens(1, 2)
         self.until_joined(1, 2)
 
     def upgrade(self, *words: str, check: bool = True) -> Any:
-        return self.plane.helm("upgrade", NAME, CHART, "--reuse-values", *words, check=check)
+        return self.plane.helm("upgrade", self.name, CHART, "--reuse-values", *words, check=check)
 
     def hand_tokens(self, *numbers: int) -> None:
         """As the notes of earlier charts say."""
@@ -66,20 +70,21 @@ class Release:
         self.until_healthy()
 
     def pod(self, number: int) -> RunningPod:
-        return self.kubelet.pods[f"{NAME}-{number}"]
+        return self.kubelet.pods[f"{self.name}-{number}"]
 
     def pods(self) -> list[RunningPod]:
-        return [pod for pod in list(self.kubelet.pods.values()) if pod.domain and not pod.is_deleted.is_set()]
+        own = (pod for pod in list(self.kubelet.pods.values()) if pod.spec.get("subdomain") == f"{self.name}-nodes")
+        return [pod for pod in own if not pod.is_deleted.is_set()]
 
     def uids(self) -> dict[str, str]:
         return {pod.name: pod.uid for pod in self.pods()}
 
     def is_ready(self, number: int) -> bool:
-        return any(pod.name == f"{NAME}-{number}" and pod.is_ready for pod in self.pods())
+        return any(pod.name == f"{self.name}-{number}" and pod.is_ready for pod in self.pods())
 
     def waits_for_token(self, number: int) -> bool:
         waiting = (pod for pod in self.pods() if pod.running_container == "token")
-        return any(f"{NAME}-{number} waits for a token" in pod.log.read_text() for pod in waiting)
+        return any(f"{self.name}-{number} waits for a token" in pod.log.read_text() for pod in waiting)
 
     def mys3d(self, *words: str, number: int = 0) -> str:
         done = self.pod(number).execute("node", "mys3d", *words)
@@ -91,13 +96,15 @@ class Release:
 
     def published(self, name: str = "state") -> str:
         """What the controller says."""
-        data = self.plane.api("GET", f"/api/v1/namespaces/default/configmaps/{NAME}-rollout").get("data", {})
+        data = self.plane.api("GET", f"/api/v1/namespaces/default/configmaps/{self.name}-rollout").get("data", {})
         return str(data.get(name, ""))
 
     def may_evict(self, number: int) -> bool:
-        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"{NAME}-{number}"}}
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"{self.name}-{number}"}}
         try:
-            self.plane.api("POST", f"/api/v1/namespaces/default/pods/{NAME}-{number}/eviction?dryRun=All", eviction)
+            self.plane.api(
+                "POST", f"/api/v1/namespaces/default/pods/{self.name}-{number}/eviction?dryRun=All", eviction
+            )
         except ApiError as error:
             if error.status != 429:
                 raise
@@ -139,10 +146,15 @@ class Release:
             assert statement(), what
             time.sleep(1.0)
 
-    def s3(self, pod: RunningPod) -> Any:
+    def secret(self, name: str) -> dict[str, str]:
+        """Empty: there is none."""
+        listed = self.plane.api("GET", f"/api/v1/namespaces/default/secrets?fieldSelector=metadata.name={name}")
+        return {key: base64.b64decode(text).decode() for each in listed["items"] for key, text in each["data"].items()}
+
+    def s3(self, pod: RunningPod, access_key: str = ACCESS_KEY, secret_key: str = SECRET_KEY) -> Any:
         config = Config(retries={"total_max_attempts": 1}, connect_timeout=3, read_timeout=20, proxies={})
         url = f"http://{pod.network.address}:9000"
-        session = boto3.session.Session(ACCESS_KEY, SECRET_KEY, region_name="us-east-1")
+        session = boto3.session.Session(access_key, secret_key, region_name="us-east-1")
         return session.client("s3", endpoint_url=url, config=config)
 
     @contextmanager

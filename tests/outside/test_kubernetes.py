@@ -23,8 +23,9 @@ from mys3d.cli.kubernetes.admission import APPROVAL
 from mys3d.cli.kubernetes.commands import ZONE_LABEL
 from tests.campaigns.sandbox import sandbox
 from tests.clients.cache import conda
+from tests.harness import software
 from tests.harness.disks import NotHere
-from tests.harness.software import ROOT, SECOND, unpack
+from tests.harness.software import FOURTH, ROOT, SECOND, unpack
 from tests.outside import kubelet, kubernetes
 from tests.outside.containers import GATEWAY, Image, create_bridge
 from tests.outside.kubelet import Stop
@@ -38,26 +39,30 @@ OLDEST: Final = "1.25.3"
 HELM_3: Final = "kubernetes-helm=3.19.0"
 THREE_ZONES: Final = {"m1": "a", "m2": "b", "m3": "c"}
 QUICK: Final = "--set=minReadySeconds=3"
+LONG: Final = "--timeout=14m"
+EARLIER_IMAGES: Final = ("mys3d:0.1.0", "mys3d:0.13.0")  # the chart of 0.2 has the first tag
 IN_TURN: Final = [Stop(f"{NAME}-{number}", ()) for number in (2, 1, 0)]
 
 
 @contextmanager
 def cluster(
-    tmp_path: Path, zones: Mapping[str, str], version: str = kubernetes.VERSION, helm: str = kubernetes.HELM
+    tmp_path: Path,
+    zones: Mapping[str, str],
+    version: str = kubernetes.VERSION,
+    helm: str = kubernetes.HELM,
+    earlier: software.Release | None = None,
 ) -> Iterator[Release]:
-    """`zones`: of each machine; empty: it has no such label. The sources of release 0.2 are in `tmp_path`/0.2."""
+    """`zones`: of each machine; empty: it has no such label. The sources of an earlier release are in `tmp_path`."""
     for package in (f"kubernetes-server={version}", kubernetes.ETCD, kubernetes.KUBECTL, helm):
         conda(package)  # the sandbox has no network
-    archive = subprocess.check_output(["git", "archive", SECOND.commit, "mys3d", "docker"], cwd=ROOT)
-    with tarfile.open(fileobj=BytesIO(archive)) as sources:
-        unpack(sources, tmp_path / "0.2")
     today = Image.of(ROOT, tmp_path / "today")
-    images = {
-        f"mys3d:{__version__}": today,
-        "mys3d:next": today,
-        "mys3d:broken": Image.of(ROOT, tmp_path / "broken", is_broken=True),
-        "mys3d:0.1.0": Image.of(tmp_path / "0.2", tmp_path / "old"),  # the tag in the chart of 0.2
-    }
+    images = {f"mys3d:{__version__}": today, "mys3d:next": today}
+    images["mys3d:broken"] = Image.of(ROOT, tmp_path / "broken", is_broken=True)
+    if earlier is not None:
+        archive = subprocess.check_output(["git", "archive", earlier.commit, "mys3d", "docker"], cwd=ROOT)
+        with tarfile.open(fileobj=BytesIO(archive)) as sources:
+            unpack(sources, tmp_path / "earlier")
+        images |= dict.fromkeys(EARLIER_IMAGES, Image.of(tmp_path / "earlier", tmp_path / "old"))
     try:
         with sandbox(tmp_path / "machines") as folder:
             create_bridge()
@@ -177,8 +182,8 @@ def test_broken_rollouts_are_rolled_back_and_all_pods_start_cold(tmp_path: Path)
 
 @pytest.mark.parametrize(("version", "helm"), [(kubernetes.VERSION, kubernetes.HELM), (OLDER, HELM_3)])
 def test_a_release_of_the_chart_of_0_2_is_upgraded_with_its_values(tmp_path: Path, version: str, helm: str) -> None:
-    with cluster(tmp_path, THREE_ZONES, version, helm) as release:
-        release.install("--set=storage.size=20Gi", chart=tmp_path / "0.2" / "docker" / "helm" / "mys3d")
+    with cluster(tmp_path, THREE_ZONES, version, helm, SECOND) as release:
+        release.install("--set=storage.size=20Gi", chart=tmp_path / "earlier" / "docker" / "helm" / "mys3d")
         before = release.uids()
         assert f"add --set image.tag={__version__}" in release.upgrade(check=False).stderr
         if helm != HELM_3:
@@ -192,6 +197,22 @@ def test_a_release_of_the_chart_of_0_2_is_upgraded_with_its_values(tmp_path: Pat
         assert not release.failures
         assert release.status()["to_upgrade"] == []
         assert_located(release, THREE_ZONES)
+        release.verify()
+
+
+def test_a_release_of_0_13_grows_while_it_is_upgraded_and_gets_its_marker(tmp_path: Path) -> None:
+    """The new pod needs a token from an old one, before any of those may be replaced."""
+    with cluster(tmp_path, THREE_ZONES, earlier=FOURTH) as release:
+        release.install(QUICK, "--set=image.tag=0.13.0", chart=tmp_path / "earlier" / "docker" / "helm" / "mys3d")
+        before, cluster_id = release.uids(), release.status()["cluster"]["id"]
+        with release.writing():
+            release.upgrade(f"--set=image.tag={__version__},nodes=4,declared.managed=true,declared.revision=1", LONG)
+            release.until_replaced(before)
+        assert release.kubelet.stops == IN_TURN
+        assert (len(locations(release)), release.status()["cluster"]["id"]) == (4, cluster_id)
+        assert (
+            release.plane.api("GET", f"/api/v1/namespaces/default/configmaps/{NAME}-cluster")["data"]["founder"] == ""
+        )
         release.verify()
 
 

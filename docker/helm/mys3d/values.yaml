@@ -31,6 +31,15 @@ metricsTokenSecret: ""
 # A Secret with ca.crt: a private authority that nodes trust when they call other servers.
 caSecret: ""
 
+# Buckets, users and policies, with the keys of the file of `mys3d apply`: docs/reference/helm-chart.md has an example.
+declared: {}
+
+# The variables that its secret_env entries name, such as {APP_SECRET: {name: a-secret, key: password}}.
+declaredSecrets: {}
+
+# Secrets with an endpoint, a region and a declared key, for envFrom: [{name: app-s3, accessKey: app}].
+applicationSecrets: []
+
 # Further settings of the nodes, such as MYS3D_BUCKET: docs/reference/settings.md.
 environment: {}
 
@@ -43,6 +52,19 @@ extraVolumeMounts: []
 service:
   type: ClusterIP
   port: 9000
+
+# For S3. The nodes use its address in presigned URLs, so a change of it restarts them.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  annotations: {}
+  tlsSecret: ""    # with the certificate for the host
+
+# For the Prometheus Operator. Needs metricsTokenSecret.
+podMonitor:
+  enabled: false
+  labels: {}    # by which your Prometheus selects PodMonitors
 
 # Without limits.memory, the limit is twice the request, and at least 1Gi. It bounds the number of gateway processes.
 resources:

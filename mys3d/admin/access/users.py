@@ -27,10 +27,11 @@ from mys3d.auth.identities import acting_as
 from mys3d.auth.root_history import command_to_record
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.membership.key_rotation import check_software
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.messages import Message, verbatim
 from mys3d.messages.adapter import recognize
 from mys3d.model.access import ROOT_ACCOUNT, Credential, ReadyMade, User, account_number, is_scoped
+from mys3d.model.authors import Author
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId
 from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context
@@ -338,6 +339,21 @@ SECRET_BYTES = 25  # 40 characters, as long as those of AWS
 
 def new_secret(entropy: Entropy) -> str:
     return base64.b32encode(entropy.token(SECRET_BYTES)).decode().lower()
+
+
+@handles(calls.ShowSecret)
+async def show_secret(
+    ports: Ports, vault: Vault, request: calls.ShowSecret, caller: Author | None = None
+) -> calls.KeyPair:
+    """Only for the cluster key, which opens all secrets anyway. Raises Rejected NO_SUCH_ACCESS_KEY, S3Error
+    AccessDenied, Unavailable."""
+    if caller is not None:
+        raise S3Error("AccessDenied", Message("requests.only-from-this-machine"))
+    await ports.registry.barrier()
+    key = _key_of_user(ports.registry.view(), request.access_key)
+    if key is None:
+        raise not_found(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
+    return calls.KeyPair(access_key=key.access_key, secret_key=vault.open(key.access_key, key.sealed_secret))
 
 
 @handles(calls.ShowRootKey)

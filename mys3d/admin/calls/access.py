@@ -293,6 +293,13 @@ class ShowRootKey(Request[RootKey], frozen=True):
     access_key: Annotated[str, Meta(description="This one, if root has several.")] = ""
 
 
+@call("key-secret", Right.SECRETS, reads=lambda _: True, is_local=True)
+class ShowSecret(Request[KeyPair], frozen=True):
+    """Show the secret of a user's access key. The Helm chart fills the Secrets of applications with it."""
+
+    access_key: Annotated[str, Meta(description="The access key.")]
+
+
 class RotatedSecret(KeyPair, frozen=True):
     user: str
 
@@ -367,3 +374,4 @@ class Apply(Request[ApplyResult], frozen=True):
 
     secret_document: Annotated[str, Meta(min_length=1, description="The declarations of an apply file, as JSON.")]
     dry_run: Annotated[bool, Meta(description="Only say what is missing, and what differs.")] = True
+    keeps_deleted: Annotated[bool, Meta(description="As at a start: do not add again what was deleted.")] = False

@@ -94,7 +94,8 @@ async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> ca
     async def keep(key: Key, secret: str) -> None:
         secrets.append(calls.KeyPair(access_key=key.name, secret_key=secret))
 
-    done = await apply_state(ports, vault, read_state(document), keep, again=True, dry_run=request.dry_run)
+    again = not request.keeps_deleted
+    done = await apply_state(ports, vault, read_state(document), keep, again=again, dry_run=request.dry_run)
     return replace(done, secrets=secrets)
 
 

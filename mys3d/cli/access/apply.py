@@ -39,7 +39,7 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
     does this at each start.
     """
     declared = checked_declaration(file)
-    text = _text_of(declared)
+    text = text_of(declared)
     result = _send(admin_access(data), declared, text, dry_run=dry_run)
     if declared.state.revision or not result.faults:  # a managed file that is refused shows what it would change
         if as_json:
@@ -51,15 +51,7 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
     _check(declared, result)
 
 
-def apply_file(access: AdminAccess, file: Path, *, dry_run: bool = False) -> calls.ApplyResult:
-    """As the command, without its output. Raises Failure, also for a file that is invalid or refused."""
-    declared = checked_declaration(file)
-    result = _send(access, declared, _text_of(declared), dry_run=dry_run)
-    _check(declared, result)
-    return result
-
-
-def _text_of(declared: DeclaredFile) -> str:
+def text_of(declared: DeclaredFile) -> str:
     text, most = declared.text, limits.declared_bytes_max
     if len(text) > most:
         message = f"{declared.name} and the policies it names have {len(text)} bytes, at most {most} are read"

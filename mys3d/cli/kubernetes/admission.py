@@ -21,7 +21,7 @@ class Contents(enum.StrEnum):
     EMPTY = "empty"
     USED = "used"  # they had a node, and have lost its identity
     REMOVED = "removed"  # their node has left, or was removed
-    STARTING = "starting"  # the pod has what it needs, and is about to go on
+    STARTING = "starting"  # the pod has what it needs, and goes on
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ def obstacle_to_founding(
             f"`kubectl -n {namespace} describe pod {silent[0]}`, or in its log"
         )
     if starting := _pods_with(name, statements, Contents.STARTING):
-        return f"no node is ready yet, and these pods are starting: {starting}"
+        return f"no node is ready yet, and these pods are starting: {starting}. If that lasts, their logs say why"
     if unseen := [claim for claim in sorted(claims) if _is_beyond(claim, name, replicas)]:
         return (
             f"no pod mounts these claims, which may hold a cluster: {', '.join(unseen)}. Raise `nodes` to include "

@@ -3,23 +3,30 @@
 Law: a node starts even if its zone cannot be read, and it then keeps the zone that it had: a change would move data.
 """
 
+import json
+import os
 import signal
 import sys
 import time
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 from urllib.parse import quote
 
 import click
+import msgspec
 
 from mys3d import limits
+from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.kubernetes.api import ApiServer, health_check
+from mys3d.cli.kubernetes.declaration import VARIABLE, Declaration, Order, Outcome, Report
 from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
 
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
+_ANY_SECRET: Final = "s" * 40  # in place of those that an upgrade may bring along
+_Record = TypeVar("_Record")
 
 
 @click.group()
@@ -40,9 +47,8 @@ def rollout(namespace: str, name: str, ready_file: Path) -> None:
     from mys3d.cli.kubernetes.pod_exec import execute
 
     server = ApiServer.of_this_pod()
-    controller = Controller(
-        server.request, partial(execute, server, namespace), health_check, namespace, name, ready_file
-    )
+    in_pod, declaration = partial(execute, server, namespace), _declaration() if VARIABLE in os.environ else None
+    controller = Controller(server.request, in_pod, health_check, namespace, name, ready_file, declaration)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))  # the first process of a container ignores it otherwise
     logged = ""
     while True:
@@ -50,6 +56,66 @@ def rollout(namespace: str, name: str, ready_file: Path) -> None:
         if state != logged:
             echo(logged := state, err=True)
         time.sleep(limits.kubernetes_poll_seconds)
+
+
+@kubernetes.command()
+def check() -> None:
+    """Validate the declared file of the chart's values, without a cluster or its Secrets."""
+    from mys3d.cli.kubernetes.declared_file import read
+
+    declaration = _declaration()
+    read(declaration, dict.fromkeys(declaration.secrets, _ANY_SECRET))
+    echo("the declared file is valid")
+
+
+@kubernetes.command()
+@click.argument("namespace")
+@click.argument("name")
+def apply(namespace: str, name: str) -> None:
+    """Have the cluster of a StatefulSet apply the declared file, and fail if it does not."""
+    from mys3d.cli.kubernetes.controller import read_stateful_set
+    from mys3d.cli.kubernetes.declaring import Declaring
+    from mys3d.cli.kubernetes.pod_exec import execute
+
+    server = ApiServer.of_this_pod()
+    declaring = Declaring(server.request, partial(execute, server, namespace), namespace, name, _declaration())
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(Exit.INTERRUPTED))
+    deadline, logged = time.monotonic() + limits.kubernetes_apply_seconds, ""
+    while True:
+        try:
+            report = declaring.reconcile(read_stateful_set(server.request, namespace, name))
+        except Unavailable as error:
+            report = Report(Outcome.WAITING, str(error))
+        if report.outcome is Outcome.APPLIED:
+            echo(report.sentence)
+            return
+        if report.outcome is Outcome.FAILED or time.monotonic() >= deadline:
+            raise Failure(report.sentence, code=Exit.CONFIG if report.outcome is Outcome.FAILED else Exit.TIMEOUT)
+        if report.sentence != logged:
+            echo(logged := report.sentence, err=True)
+        time.sleep(limits.kubernetes_poll_seconds)
+
+
+@kubernetes.command(name="apply-here")
+def apply_here() -> None:
+    """Apply what the controller sends on standard input to the node of this container. The answer has secrets."""
+    from mys3d.cli.configuration import data_directory
+    from mys3d.cli.kubernetes.declared_file import apply_order
+
+    order = _decoded(sys.stdin.buffer.read(limits.kubernetes_answer_bytes_max), Order, "standard input")
+    echo(json.dumps(msgspec.to_builtins(apply_order(data_directory(None), order))))
+
+
+def _declaration() -> Declaration:
+    return _decoded(os.fsencode(os.environ.get(VARIABLE, "")), Declaration, f"the variable {VARIABLE}")
+
+
+def _decoded(text: bytes, kind: type[_Record], source: str) -> _Record:
+    try:
+        return msgspec.json.decode(text, type=kind)
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        hint = "the Helm chart runs this command: `mys3d help deploy/kubernetes`"
+        raise Failure(f"{source} is not what the chart sends: {error}", hint, Exit.CONFIG) from error
 
 
 @kubernetes.command()

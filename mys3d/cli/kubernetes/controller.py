@@ -13,6 +13,8 @@ from urllib.parse import urlencode
 
 from mys3d.cli.kubernetes.admission import APPROVAL
 from mys3d.cli.kubernetes.api import Request
+from mys3d.cli.kubernetes.declaration import Declaration
+from mys3d.cli.kubernetes.declaring import Declaring
 from mys3d.cli.kubernetes.joining import Joining
 from mys3d.cli.kubernetes.pod_exec import Execute
 from mys3d.cli.kubernetes.rollout import (
@@ -32,11 +34,19 @@ class Controller:
     """Of one release. `ready_file` is touched at each pass while evictions are allowed, for the readiness probe."""
 
     def __init__(
-        self, request: Request, execute: Execute, check: HealthCheck, namespace: str, name: str, ready_file: Path
+        self,
+        request: Request,
+        execute: Execute,
+        check: HealthCheck,
+        namespace: str,
+        name: str,
+        ready_file: Path,
+        declaration: Declaration | None = None,
     ) -> None:
+        self._declaring: Final = declaration and Declaring(request, execute, namespace, name, declaration)
         self._joining: Final = Joining(request, execute, namespace, name)
         self._request, self._check, self._name, self._ready_file = request, check, name, ready_file
-        self._set_path: Final = f"/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"
+        self._namespace = namespace
         self._budget_path: Final = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/{name}"
         self._state_path: Final = f"/api/v1/namespaces/{namespace}/configmaps/{name}-rollout"
         self._pods_path: Final = f"/api/v1/namespaces/{namespace}/pods"
@@ -52,10 +62,7 @@ class Controller:
     def _reconcile(self) -> str:
         # The budget is read before the pods: an eviction that it has admitted shows in one of the two.
         is_closed = not self._ready_file.exists() and _is_closed(self._get(self._budget_path))
-        stateful_set = self._get(self._set_path)
-        labels = ",".join(f"{name}={value}" for name, value in stateful_set["spec"]["selector"]["matchLabels"].items())
-        pods = self._get(f"{self._pods_path}?{urlencode({'labelSelector': labels})}")["items"]
-        nodes = stateful_set_of(stateful_set, pods, time.time())
+        nodes = read_stateful_set(self._request, self._namespace, self._name)
         step = next_step(nodes, self._check)
         if step.allows_eviction:
             self._ready_file.touch()
@@ -69,15 +76,16 @@ class Controller:
                 self._request("DELETE", f"{self._pods_path}/{step.delete.name}", unchanged)
         finally:  # a deletion that keeps failing must not keep the operator from scaling down
             state = "; ".join(filter(None, (step.state, self._joining.reconcile(nodes))))
-            self._publish(nodes, state)
-        return state
+            declared = self._declaring.reconcile(nodes).sentence if self._declaring else ""
+            self._publish(nodes, state, declared)
+        return "; ".join(filter(None, (state, declared)))
 
-    def _publish(self, nodes: StatefulSet, state: str) -> None:
+    def _publish(self, nodes: StatefulSet, state: str, declared: str) -> None:
         """The chart refuses to scale below `needed`."""
         published = self._get(self._state_path).get("data") or {}
         before = published.get("needed", "")
         needed = needed_count(nodes, self._check, int(before) if before.isdecimal() else None)
-        data = {"needed": str(needed), "state": state}
+        data = {"needed": str(needed), "state": state, "declared": declared}
         if not data.items() <= published.items():
             self._request("PATCH", self._state_path, {"data": data})
 
@@ -88,6 +96,14 @@ class Controller:
 def _is_closed(budget: Mapping[str, Any]) -> bool:
     status = budget.get("status", {})
     return not status.get("disruptionsAllowed") and not status.get("disruptedPods")
+
+
+def read_stateful_set(request: Request, namespace: str, name: str) -> StatefulSet:
+    """Raises Unavailable."""
+    document = request("GET", f"/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}", None)
+    labels = ",".join(f"{label}={value}" for label, value in document["spec"]["selector"]["matchLabels"].items())
+    pods = request("GET", f"/api/v1/namespaces/{namespace}/pods?{urlencode({'labelSelector': labels})}", None)
+    return stateful_set_of(document, pods["items"], time.time())
 
 
 def stateful_set_of(document: Mapping[str, Any], pods: list[Mapping[str, Any]], now: float) -> StatefulSet:
@@ -129,6 +145,7 @@ def _pod_of(document: Mapping[str, Any], now: float) -> Pod:
         has_tls=container.get("readinessProbe", {}).get("httpGet", {}).get("scheme") == "HTTPS",
         uid=metadata["uid"],
         is_waiting="running" in waiting.get("state", {}),
+        has_waited=waiting.get("state", {}).get("terminated", {}).get("exitCode") == 0,
         is_approved=metadata.get("annotations", {}).get(APPROVAL) == "true",
     )
 

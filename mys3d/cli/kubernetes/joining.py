@@ -29,6 +29,7 @@ from mys3d.errors import Unavailable
 
 # The scripts come from here and not from the chart, so that they also work in the pods of an earlier chart.
 _STATEMENT: Final = """
+umask 077
 statement() {
   if [ -s /tokens/token ] || [ -s /tokens/found ]; then echo starting; return; fi
   if [ -e /data/removed ]; then echo removed; return; fi
@@ -115,13 +116,13 @@ class Joining:
         if not waiting:
             return {}
         if not ready:
-            return dict.fromkeys(waiting, self._found(replicas, waiting, founder))
+            return dict.fromkeys(waiting, self._found(replicas, pods, founder))
         self._passes_count += 1
         node = ready[self._passes_count % len(ready)]  # one that cannot be entered does not block the others
         return {number: self._admit(pod, node) for number, pod in waiting.items()}
 
-    def _found(self, replicas: int, waiting: Mapping[int, Pod], founder: str | None) -> str:
-        statements = {number: self._ask(pod) for number, pod in waiting.items()}
+    def _found(self, replicas: int, pods: Mapping[int, Pod], founder: str | None) -> str:
+        statements = self._statements(pods)
         if founder is None and any(each.contents in (Contents.USED, Contents.REMOVED) for each in statements.values()):
             founder = self._close_marker()
         listed = self._request("GET", f"{self._base}/persistentvolumeclaims", None)["items"]
@@ -129,13 +130,13 @@ class Joining:
         if obstacle := obstacle_to_founding(self._namespace, self._name, replicas, statements, claims, founder):
             return obstacle
         # Two equal rounds prove that all volumes were empty at the same time.
-        if statements != {number: self._ask(pod) for number, pod in waiting.items()}:
+        if statements != self._statements(pods):
             return "the volumes have just changed"
         volume = statements[0].volume
         if founder is None:  # a marker that has appeared meanwhile belongs to another field manager, and conflicts
             self._put_marker(volume, f"mys3d-{volume}", force=False)
-        self._give(waiting[0], statements[0], "found", volume)
-        return f"{waiting[0].name} founds the cluster"
+        self._give(pods[0], statements[0], "found", volume)
+        return f"{pods[0].name} founds the cluster"
 
     def _close_marker(self) -> str:
         """Let the marker name no founder, and make it again if it was deleted."""
@@ -172,6 +173,10 @@ class Joining:
         """Raises Unavailable if the pod has changed, so an approval is used at most once."""
         metadata = {"resourceVersion": pod.resource_version, "annotations": {APPROVAL: None}}
         self._request("PATCH", f"{self._base}/pods/{pod.name}", {"metadata": metadata})
+
+    def _statements(self, pods: Mapping[int, Pod]) -> dict[int, Statement]:
+        starting = {number: Statement(Contents.STARTING, "") for number, pod in pods.items() if pod.has_waited}
+        return starting | {number: self._ask(pod) for number, pod in pods.items() if pod.is_waiting}
 
     def _ask(self, pod: Pod) -> Statement:
         contents, _, volume = self._run(pod, ASK).strip().partition(" ")

@@ -16,7 +16,7 @@ Reasons = tuple[Message, ...]
 NODE_CONTAINER: Final = "node"
 WAITING_CONTAINER: Final = "token"  # the init container in which a pod without a member waits
 NO_TOKEN_EXIT_CODE: Final = 99  # of the node's container, when its volume has no member and it has no valid token
-_REDUNDANT_FROM: Final = 3  # nodes; with fewer, every restart interrupts requests
+REDUNDANT_FROM: Final = 3  # nodes; with fewer, every restart interrupts requests
 
 # The health check `cluster` names these until a person acts. Whether they forbid a stop is for the check `stop` to say.
 _LASTING: Final = frozenset(
@@ -49,6 +49,7 @@ class Pod:
     has_tls: bool = False
     uid: str = ""
     is_waiting: bool = False  # in its init container, to found a cluster or to join it
+    has_waited: bool = False  # that container has ended well, so its node starts or runs
     is_approved: bool = False  # an operator lets it replace a member, or rejoin
 
 
@@ -136,7 +137,7 @@ def _obstacle(pods: list[Pod], check: HealthCheck) -> str:
         return f"{pods[0].name} does not answer its health check"
     if passing := [str(trouble) for trouble in troubles if trouble not in _LASTING]:
         return f"the cluster is not healthy: {'; '.join(passing)}"
-    accepted = _INTERRUPTIONS if len(pods) < _REDUNDANT_FROM else () if troubles else (Trouble.SPACE_NEEDED,)
+    accepted = _INTERRUPTIONS if len(pods) < REDUNDANT_FROM else () if troubles else (Trouble.SPACE_NEEDED,)
     return next((f"{name} may not be stopped: {why}" for why, name in refusals.items() if why not in accepted), "")
 
 

@@ -16,10 +16,11 @@ from mys3d.admin.access.users import (
     list_users,
     root_key,
     rotate_secrets,
+    show_secret,
 )
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.membership.key_rotation import write_down
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.messages.wire import to_plain
 from mys3d.model.members import MemberState
 from mys3d.model.names import AccessKey, Instant
@@ -192,6 +193,17 @@ async def test_roots_key_is_shown_whatever_the_directory_has(node: tuple[Ports, 
     access_key = next(each.access_key for each in all_of(node) if not each.is_root) if named == "a user's" else named
     found = await root_key(*node, "eu-west-3", calls.ShowRootKey(access_key))
     assert to_plain(found) == {"access_key": ROOT, "secret_key": "root's secret", "region": "eu-west-3"}
+
+
+async def test_only_the_cluster_key_is_shown_a_secret_and_only_that_of_a_user(node: tuple[Ports, Vault]) -> None:
+    made = await create_key(*node, calls.CreateKey("ann"))
+    assert (await show_secret(*node, calls.ShowSecret(made.access_key))).secret_key == made.secret_key
+    with pytest.raises(S3Error, match="AccessDenied"):
+        await show_secret(*node, calls.ShowSecret(made.access_key), caller=object())
+    for access_key in (ROOT, "NOBODY"):
+        with pytest.raises(Rejected) as refused:
+            await show_secret(*node, calls.ShowSecret(access_key))
+        assert refused.value.reason is Reason.NO_SUCH_ACCESS_KEY
 
 
 async def test_a_key_that_does_not_exist_changes_none(node: tuple[Ports, Vault]) -> None:

@@ -57,6 +57,7 @@ class Namespace:
                 is_running=pod.phase == "node",
                 uid=pod.uid,
                 is_waiting=pod.phase == "waiting",
+                has_waited=pod.phase == "node",
                 is_approved=pod.is_approved,
             )
             for number, pod in self.pods.items()

@@ -34,6 +34,15 @@ def test_a_pending_pod_delays_the_founding_and_the_others_say_so():
     assert (namespace.pods[0].files, namespace.marker) == ({"reason": state}, None)
 
 
+def test_a_founder_that_is_not_ready_yet_is_no_reason_for_alarm():
+    namespace = Namespace()
+    for _ in range(3):
+        for number in range(3):
+            namespace.advance(number)
+        state = namespace.controller().reconcile(namespace.stateful_set())
+    assert "these pods are starting: store-0." in state
+
+
 @pytest.mark.parametrize(("is_volume_kept", "ready"), [(True, [0, 1, 2]), (False, [])])
 def test_after_a_crash_only_the_volume_in_the_marker_founds(is_volume_kept, ready):
     namespace = Namespace()

@@ -76,6 +76,16 @@ priorityClassName: {{ quote . }}
 {{- end }}
 {{- end -}}
 
+{{/* The variable with the declared file. Kubernetes would expand $(NAME) and $$ in it, so JSON escapes each dollar sign. */}}
+{{- define "mys3d.declaration" -}}
+{{- $scheme := ternary "http" "https" (empty .Values.tlsSecret) -}}
+{{- $endpoint := printf "%s://%s.%s.svc:%d" $scheme (include "mys3d.name" .) .Release.Namespace (int .Values.service.port) -}}
+{{- $secrets := .Values.declaredSecrets | default dict -}}
+{{- $all := dict "file" .Values.declared "secrets" $secrets "applications" (.Values.applicationSecrets | default list) "endpoint" $endpoint -}}
+env:
+  - {name: DECLARATION, value: {{ toJson $all | replace "$" `\u0024` | toJson }}}
+{{- end -}}
+
 {{/* The resources of a node, always with a memory limit. */}}
 {{- define "mys3d.resources" -}}
 {{- $resources := deepCopy (.Values.resources | default dict) -}}
@@ -117,6 +127,9 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{- fail (printf "the subcharts %s and %s would both be called %s: give the new one a nameOverride" . $.Chart.Name $name) -}}
 {{- end -}}
 {{- $_ := set .Release (printf "mys3d/%s" $name) .Chart.Name -}}
+{{- if and .Values.applicationSecrets (not .Values.declared) -}}
+{{- fail "applicationSecrets names access keys of the value `declared`, which is empty" -}}
+{{- end -}}
 {{- $tag := include "mys3d.tag" . -}}
 {{- $own := semver .Chart.AppVersion -}}
 {{- $isVersion := regexMatch "^v?(0|[1-9][0-9]{0,8})(\\.(0|[1-9][0-9]{0,8})){1,2}$" $tag -}}
@@ -129,7 +142,7 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{- $needed := dig "data" "needed" $running (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-rollout" $name)) | int -}}
 {{- if and (gt $nodes 0) (lt $nodes $running) (lt $nodes $needed) -}}
 {{- $pod := printf "%s-%d" $name (sub (min $needed $running) 1) -}}
-{{- fail (printf "nodes=%d would take away %s, which is not known to be empty. Run `kubectl -n %s exec %s -c node -- mys3d leave --yes`, and try again when `mys3d status` no longer shows it. For a pod that is down, or a release with the chart of 0.2, see docs/deploy/kubernetes.md" $nodes $pod .Release.Namespace $pod) -}}
+{{- fail (printf "nodes=%d would take away %s, which is not known to be empty. Run `kubectl -n %s exec %s -c node -- mys3d leave --yes`, and try again a minute after `mys3d status` has stopped showing it. For a pod that is down, or a release with the chart of 0.2, see docs/deploy/kubernetes.md" $nodes $pod .Release.Namespace $pod) -}}
 {{- end -}}
 {{- /* Server-side apply, which Helm 4 uses, cannot remove the defaults that Kubernetes has added for RollingUpdate. */ -}}
 {{- range dig "metadata" "managedFields" list $set -}}

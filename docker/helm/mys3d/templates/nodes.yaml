@@ -18,6 +18,9 @@ env:
   {{- if .Values.tlsSecret }}
   {{- $own = merge $own (dict "MYS3D_CERTIFICATE" "/tls/tls.crt" "MYS3D_CERTIFICATE_KEY" "/tls/tls.key") }}
   {{- end }}
+  {{- if (.Values.ingress).enabled }}
+  {{- $_ := set $own "MYS3D_ENDPOINT" (printf "%s://%s" (ternary "http" "https" (empty .Values.ingress.tlsSecret)) .Values.ingress.host) }}
+  {{- end }}
   {{- if .Values.caSecret }}
   {{- $_ := set $own "SSL_CERT_FILE" "/ca/ca.crt" }}
   {{- end }}

@@ -27,6 +27,9 @@ spec:
         - name: controller
           {{- include "mys3d.container" . | nindent 10 }}
           command: [mys3d, kubernetes, rollout, {{ .Release.Namespace | quote }}, {{ quote $set }}, /tmp/ready]
+          {{- if $values.declared }}
+          {{- include "mys3d.declaration" . | nindent 10 }}
+          {{- end }}
           readinessProbe:
             exec: {command: [sh, -c, 'test -n "$(find /tmp/ready -newermt "8 seconds ago")"']}
             periodSeconds: 2
@@ -56,7 +59,8 @@ spec:
       - {key: app.kubernetes.io/name, operator: In, values: [mys3d, mys3d-rollout]}
       - {key: app.kubernetes.io/instance, operator: In, values: [{{ quote $set }}]}
 ---
-# The controller writes here what it waits for (`state`), and how many pods hold data or votes (`needed`).
+# The controller writes here what it waits for (`state`), how many pods hold data or votes (`needed`), and what has
+# become of the declared file (`declared`).
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -88,6 +92,14 @@ rules:
   {{- end }}
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [delete, patch]}
   - {apiGroups: [""], resources: [pods/exec], resourceNames: {{ toJson $pods }}, verbs: [get, create]}
+  {{- if $values.declared }}
+  {{- range $values.declaredSecrets }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ quote .name }}], verbs: [get]}
+  {{- end }}
+  {{- range $values.applicationSecrets }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ quote .name }}], verbs: [get, create, patch]}
+  {{- end }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -1,0 +1,73 @@
+"""When the controller applies the declared file, and which Secrets it writes."""
+
+import itertools
+from base64 import b64encode
+
+import msgspec
+
+from mys3d.cli.kubernetes.api import Missing
+from mys3d.cli.kubernetes.declaration import Application, Declaration, Order, Outcome, Report, SecretKey
+from mys3d.cli.kubernetes.declaring import Declaring
+from mys3d.cli.kubernetes.pod_exec import Finished
+from mys3d.cli.kubernetes.rollout import Pod, StatefulSet
+
+DECLARATION = Declaration({}, {"A": SecretKey("given", "a")}, (Application("app-s3", "app"),), "http://store:9000")
+PODS = {0: Pod("store-0", "old", ready_seconds=9), 1: Pod("store-1", "new", ready_seconds=1), 2: Pod("store-2", "new")}
+
+
+class Release:
+    def __init__(self):
+        self.secrets, self.orders = {}, []
+        self.report = Report(Outcome.APPLIED, "", "here", {"app": "its-secret"})
+        clock = itertools.count(0, 100).__next__
+        self._declaring = Declaring(self._request, self._execute, "apps", "store", DECLARATION, clock)
+
+    def reconcile(self):
+        return self._declaring.reconcile(StatefulSet("store", 5, "new", 0, PODS)).sentence
+
+    def give(self, value):
+        self.secrets["given"] = {"data": {"a": b64encode(value).decode()}}
+
+    def _request(self, method, path, body):
+        name = path.partition("?")[0].rpartition("/")[2]
+        if method == "PATCH":
+            self.secrets[name] = body
+        if name not in self.secrets:
+            raise Missing("404")
+        return self.secrets[name]
+
+    def _execute(self, pod, container, command, text):
+        assert pod == "store-1", "the others lack the command, or are not ready"
+        self.orders.append(msgspec.json.decode(text, type=Order))
+        return Finished(0, msgspec.json.encode(self.report).decode())
+
+
+def test_it_is_applied_again_only_when_a_secret_has_changed_or_is_lost():
+    release = Release()
+    assert release.reconcile() == "the declared file waits: there is no Secret given with the key a"
+    release.give(b"\xff")
+    assert release.reconcile().endswith("is not UTF-8 text")
+    release.give(b"one\n")
+    assert release.reconcile() == release.reconcile() == "the declared file is applied"
+    written = release.secrets.pop("app-s3")
+    release.reconcile()
+    assert release.secrets["app-s3"] == written
+    release.give(b"two")
+    release.reconcile()
+    assert release.orders == [Order(DECLARATION, {"A": value}, 3) for value in ("one", "one", "two")]
+
+
+def test_no_secret_is_written_before_its_key_exists():
+    release = Release()
+    release.give(b"one")
+    release.report = Report(Outcome.WAITING, "for nodes")
+    assert release.reconcile() == release.reconcile() == "the declared file waits: for nodes"
+    assert (len(release.orders), "app-s3" in release.secrets) == (2, False)
+
+
+def test_a_secret_of_someone_else_is_left_alone():
+    release, foreign = Release(), {"metadata": {"labels": {"mys3d/store": "other"}}, "data": {}}
+    release.give(b"one")
+    release.secrets["app-s3"] = foreign
+    assert release.reconcile().startswith("the declared file was not applied: these Secrets were not made for this")
+    assert release.secrets["app-s3"] is foreign
