@@ -1,9 +1,10 @@
 """The takeover of a MinIO volume, beside `mys3d import` of release 0.13 from the same volume.
 
-    python -m bench.takeover [--objects 100000] [--rounds 2]
+    python -m bench.takeover [--objects 100000]
 
-Both are measured from the start of a new node until the comparison has ended, in turn. The real MinIO writes objects of
-three sizes, and the others are hard links to their files.
+Both run at the same time, from the start of a new node until the comparison has ended. Only the takeover has a memory
+limit, for which this needs root. The real MinIO writes objects of three sizes, and the others are hard links to their
+files.
 """
 
 import argparse
@@ -13,15 +14,16 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable
-from functools import partial
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from bench.small import cpu_seconds
+from tests.campaigns.control_groups import Memory, memory_group
 from tests.harness.software import FOURTH, Software, released
 from tests.takeovers import Server
 
 SIZES = {"a": 1 << 10, "b": 8 << 10, "c": 200 << 10}
+LIMIT_BYTES = 512_000_000
 WEIGHTS = (80, 19, 1)
 
 
@@ -49,16 +51,18 @@ def measured(process: "subprocess.Popen[bytes]", began: float) -> str:
 
 def take_over(server: Server) -> str:
     began = time.monotonic()
-    with server.started() as process:
-        while server.status_of("/minio/health/ready") != 200:
-            assert process.poll() is None, server.log.read_text()
-            time.sleep(0.5)
-        return measured(process, began)
+    with memory_group() as group:
+        Memory(group, LIMIT_BYTES)
+        with server.started(launcher=group.enter()) as process:
+            while server.status_of("/minio/health/ready") != 200:
+                assert process.poll() is None, server.log.read_text()
+                time.sleep(0.5)
+            return measured(process, began)
 
 
-def import_with(software: Software, server: Server) -> str:
-    began, data = time.monotonic(), server.volume / ".mys3d"
-    words = software.words("server", data, "--address", f"127.0.0.1:{server.port}")
+def import_with(software: Software, server: Server, volume: Path) -> str:
+    """`server` has a directory of its own."""
+    began, words = time.monotonic(), software.words(*server.words)
     with (
         server.log.open("wb") as log,
         subprocess.Popen(words, env=software.environment(**server.settings), stdout=log, stderr=log) as process,
@@ -66,7 +70,7 @@ def import_with(software: Software, server: Server) -> str:
         try:
             server.process = process
             server.wait_until_ready()
-            done = software.run("import", server.volume, "--yes", data=data, timeout=7200, **server.settings)
+            done = software.run("import", volume, "--yes", data=server.volume, timeout=7200, **server.settings)
             assert done.returncode == 0, done.stdout + done.stderr
             return measured(process, began)
         finally:
@@ -76,19 +80,13 @@ def import_with(software: Software, server: Server) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--objects", type=int, default=100_000)
-    parser.add_argument("--rounds", type=int, default=2)
-    options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as name:
-        server = Server(Path(name) / "data")
-        fill(server, options.objects)
-        ways: dict[str, Callable[[Server], str]] = {
-            "import of 0.13": partial(import_with, released(FOURTH, Path(name) / "release")),
-            "takeover": take_over,
-        }
-        for label, way in [*ways.items()] * options.rounds:
-            print(f"{label:15} {way(server)}", flush=True)
-            for folder in (server.volume / ".mys3d", Path(server.settings["MYS3D_STATE"])):
-                shutil.rmtree(folder)
+    with tempfile.TemporaryDirectory() as name, ThreadPoolExecutor() as pool:
+        server, former = Server(Path(name) / "data"), Server(Path(name) / "former" / "data")
+        former.volume.mkdir(parents=True)
+        fill(server, parser.parse_args().objects)
+        imported = pool.submit(import_with, released(FOURTH, Path(name) / "release"), former, server.volume)
+        print(f"takeover        {take_over(server)}", flush=True)
+        print(f"import of 0.13  {imported.result()}")
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ import os
 import subprocess
 import urllib.error
 import urllib.request
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -45,8 +45,8 @@ class Server:
         backdate(self.volume)
 
     @contextmanager
-    def started(self, *more: str) -> Iterator["subprocess.Popen[bytes]"]:
-        words, environment = TODAY.words(*self.words, *more), TODAY.environment(**self.settings)
+    def started(self, *more: str, launcher: Sequence[str] = ()) -> Iterator["subprocess.Popen[bytes]"]:
+        words, environment = [*launcher, *TODAY.words(*self.words, *more)], TODAY.environment(**self.settings)
         with (
             self.log.open("wb") as log,
             subprocess.Popen(words, env=environment, stdout=log, stderr=log) as self.process,

@@ -2,8 +2,9 @@
 
 import os
 import shlex
+import threading
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -43,6 +44,48 @@ def control_group(*controllers: str) -> Iterator[Group]:
                 raise NotHere(f"a control group cannot be made here: {error}") from error
             stack.callback(eventually, lambda folder=folder: _is_removed(folder), EMPTY_SECONDS, f"{folder} is empty")
         yield Group(folders)
+
+
+def memory_group() -> AbstractContextManager[Group]:
+    return control_group("memory" if (ROOT / "memory").is_dir() else "")
+
+
+class Memory:
+    """The limit and the counters of a control group, in version 1 or 2."""
+
+    def __init__(self, group: Group, limit_bytes: int) -> None:
+        (self._folder,) = group.folders
+        self._is_old = (self._folder / "memory.limit_in_bytes").exists()
+        self.peak_bytes = 0  # of what the kernel cannot drop: anonymous and shared memory
+        limits = {"memory.limit_in_bytes": limit_bytes, "memory.swappiness": 0}
+        for name, value in (limits if self._is_old else {"memory.max": limit_bytes, "memory.swap.max": 0}).items():
+            if not (self._folder / name).exists():
+                raise NotHere(f"a new control group has no {name} here")
+            (self._folder / name).write_text(str(value))
+
+    @property
+    def kills_count(self) -> int:
+        return self._counters("memory.oom_control" if self._is_old else "memory.events")["oom_kill"]
+
+    @contextmanager
+    def watched(self) -> Iterator[None]:
+        stop = threading.Event()
+
+        def watch() -> None:
+            while not stop.wait(0.05):
+                used = self._counters("memory.stat")
+                self.peak_bytes = max(self.peak_bytes, used["rss" if self._is_old else "anon"] + used["shmem"])
+
+        thread = threading.Thread(target=watch)
+        thread.start()
+        try:
+            yield
+        finally:
+            stop.set()
+            thread.join()
+
+    def _counters(self, name: str) -> dict[str, int]:
+        return {key: int(value) for key, value in map(str.split, (self._folder / name).read_text().splitlines())}
 
 
 def _is_removed(folder: Path) -> bool:

@@ -8,16 +8,14 @@ import os
 import shutil
 import subprocess
 import sys
-import threading
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 from random import Random
 
 import pytest
 
-from tests.campaigns.control_groups import Group, control_group
+from tests.campaigns.control_groups import Memory, memory_group
 from tests.harness.disks import LoopDisk, NotHere
 from tests.harness.nodes import Node
 from tests.harness.waiting import eventually
@@ -30,44 +28,6 @@ LARGE_BYTES = int(2e9 * SCALE)  # in eight files
 SMALL_COUNT = int(10_000 * SCALE)  # files of up to 100 kB
 KEYS = ("small", "a-secret-of-a-small-machine")
 ENDPOINT = "http://127.0.0.1:9000"  # in the sandbox's network
-
-
-class Memory:
-    """The limit and the counters of a control group, in version 1 or 2."""
-
-    def __init__(self, group: Group) -> None:
-        (self._folder,) = group.folders
-        self._is_old = (self._folder / "memory.limit_in_bytes").exists()
-        self.peak_bytes = 0  # of what the kernel cannot drop: anonymous and shared memory
-        limits = {"memory.limit_in_bytes": LIMIT_BYTES, "memory.swappiness": 0}
-        for name, value in (limits if self._is_old else {"memory.max": LIMIT_BYTES, "memory.swap.max": 0}).items():
-            if not (self._folder / name).exists():
-                raise NotHere(f"a new control group has no {name} here")
-            (self._folder / name).write_text(str(value))
-
-    @property
-    def kills_count(self) -> int:
-        return self._counters("memory.oom_control" if self._is_old else "memory.events")["oom_kill"]
-
-    @contextmanager
-    def watched(self) -> Iterator[None]:
-        stop = threading.Event()
-
-        def watch() -> None:
-            while not stop.wait(0.05):
-                used = self._counters("memory.stat")
-                self.peak_bytes = max(self.peak_bytes, used["rss" if self._is_old else "anon"] + used["shmem"])
-
-        thread = threading.Thread(target=watch)
-        thread.start()
-        try:
-            yield
-        finally:
-            stop.set()
-            thread.join()
-
-    def _counters(self, name: str) -> dict[str, int]:
-        return {key: int(value) for key, value in map(str.split, (self._folder / name).read_text().splitlines())}
 
 
 def make_files(folder: Path, dice: Random) -> None:
@@ -115,8 +75,8 @@ def test_a_node_with_four_disks_does_the_work_of_a_backup_within_512_mb(own_worl
         pytest.skip(f"needs {' and '.join(missing)}")
     with ExitStack() as stack:
         try:
-            group = stack.enter_context(control_group("memory" if Path("/sys/fs/cgroup/memory").is_dir() else ""))
-            memory = Memory(group)
+            group = stack.enter_context(memory_group())
+            memory = Memory(group, LIMIT_BYTES)
             for number in range(1, 5):  # not on the RAM disk, whose pages would count as the node's
                 stack.callback(LoopDisk(tmp_path / f"d{number}.image", tmp_path / f"d{number}", 20 << 30).unmount)
         except NotHere as reason:
