@@ -287,8 +287,7 @@ openid: setup ## Assume roles with tokens of a real OpenID provider and a real K
 	@$(campaign) tests/outside/test_openid.py tests/outside/test_service_accounts.py $(ARGS)
 
 kubernetes: setup ## Install, upgrade, drain and scale the Helm chart under a real API server (root)
-	@$(campaign) tests/docker/test_chart.py tests/cli/kubernetes tests/outside/test_kubernetes.py \
-		tests/outside/test_kubernetes_subchart.py $(ARGS)
+	@$(campaign) tests/docker/test_chart.py tests/cli/kubernetes tests/outside/test_kubernetes.py tests/outside/test_kubernetes_subchart.py $(ARGS)
 
 kubernetes-orders: setup ## Start the Helm chart's pods and lose their volumes and Secrets in 50 random orders (root)
 	@$(campaign) tests/outside/test_kubernetes_orders.py $(ARGS)
