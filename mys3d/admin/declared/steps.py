@@ -296,7 +296,7 @@ class Planner:
         if key is not None and (key.is_root or key.user != user_id):
             name = "root" if key.is_root else queries.called(reader, UserId(key.user))
             raise _refused(Message("declared.key-of-another", access_key=wanted.name, user=name))
-        secret, former = self.digest(wanted.name, wanted.user, wanted.secret), step.before
+        secret, former = self.digest(wanted.name, wanted.user.lower(), wanted.secret), step.before
         known = () if former is None else former.secrets
         request = calls.CreateKey(
             wanted.user, wanted.buckets, wanted.only, access_key=wanted.name, secret_key=wanted.secret

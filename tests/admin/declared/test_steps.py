@@ -11,7 +11,7 @@ from mys3d.registry import queries
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
 from tests.admin.declared.test_apply import ROOT, Node
-from tests.admin.declared.test_managed import APP, DENY, agreed, bucket, revise, secret, settings_of
+from tests.admin.declared.test_managed import APP, DENY, agreed, bucket, key, revise, secret, settings_of
 
 node = test_apply.node  # a fixture
 
@@ -83,3 +83,10 @@ async def test_an_acknowledgement_is_for_one_value_and_is_spent_with_its_revisio
     assert (await revise(node, 3, bucket(trash_days=7), line)).outcome == "applied"  # this site has skipped 2
     await revise(node, 4, bucket(trash_days=30), line)
     assert (await revise(node, 5, bucket(trash_days=7), line, line.replace("2", "9"))).outcome == "refused"
+
+
+async def test_another_case_of_the_users_name_is_no_new_secret(node: Node) -> None:
+    await revise(node, 1, key())
+    await users.rotate_secrets(*node, calls.RotateSecrets(("K",)))
+    done = await revise(node, 2, {"users": {"App": key()["users"]["app"]}})
+    assert done.outcome == "applied" and secret(node, "K") not in (None, "a-secret")
