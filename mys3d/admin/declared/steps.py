@@ -142,8 +142,12 @@ class Planner:
         return f"{risk} {subject}" + (f"={value}" if value else "")
 
     def _accepts(self, reader: Reader, step: Step, words: str) -> bool:
-        """An acknowledgement is spent once its revision is complete, or a later one has changed its subject."""
-        least = max(declared.managed(reader).finished + 1, 0 if step.before is None else step.before.revision)
+        """An acknowledgement is spent once its revision is complete, or a later one has changed its subject.
+
+        One that enables is spent by its use, because the user or key may have been deleted again since.
+        """
+        written = 0 if step.before is None else step.before.revision
+        least = max(declared.managed(reader).finished + 1, written + 1 if words.startswith(Risk.ENABLE) else written)
         return any(text == words and revision >= least for revision, text in self._state.acknowledged)
 
     def _record(self, step: Step, **fields: Any) -> None:

@@ -1,16 +1,19 @@
 """A managed file takes back only what it declared, and undoes no emergency measure."""
 
 import json
+from dataclasses import replace
+from typing import Any
 
 import pytest
 
 from mys3d.admin import calls
 from mys3d.admin.access import rights, users
+from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
 from mys3d.registry import queries
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
-from tests.admin.declared.test_apply import ROOT, Node
+from tests.admin.declared.test_apply import ROOT, Dying, Node
 from tests.admin.declared.test_managed import APP, DENY, agreed, bucket, key, revise, secret, settings_of
 
 node = test_apply.node  # a fixture
@@ -90,3 +93,15 @@ async def test_another_case_of_the_users_name_is_no_new_secret(node: Node) -> No
     await users.rotate_secrets(*node, calls.RotateSecrets(("K",)))
     done = await revise(node, 2, {"users": {"App": key()["users"]["app"]}})
     assert done.outcome == "applied" and secret(node, "K") not in (None, "a-secret")
+
+
+async def test_a_key_is_enabled_once_by_a_revision_that_was_interrupted(node: Node) -> None:
+    line, ports = "2 enable keys.app", node[0]
+    await revise(node, 1, APP)
+    await users.delete_key(ports, calls.DeleteKey("app"))
+    dying: Any = Dying(ports.registry, 2)
+    with pytest.raises(Unavailable):
+        await revise((replace(ports, registry=dying), node[1]), 2, APP, line)
+    await users.delete_key(ports, calls.DeleteKey("app"))
+    for revision in (2, 3):
+        assert (await revise(node, revision, APP, line)).deleted == ["key app"] and secret(node) is None
