@@ -4,6 +4,7 @@ Invariant: the answers err on one side only. What cannot be shown to be harmless
 """
 
 import enum
+from dataclasses import replace
 from typing import Any
 
 from mys3d.admin.declared.settings import Access
@@ -109,7 +110,9 @@ def _opens(here: Access | None, wanted: Access | None) -> bool:
     before, after = (_statements(each.text if each else "", has_principals=True) for each in (here, wanted))
     if before is None or after is None:
         return True
-    return any(each.is_public for each in coverage.not_in(after, before, is_deny=False)) or _loosens(before, after)
+    # S3 does not call a statement public that is limited to a network, but everyone there needs no key.
+    added = (replace(each, conditions=()) for each in coverage.not_in(after, before, is_deny=False))
+    return any(each.is_public for each in added) or _loosens(before, after)
 
 
 def loosens_policy(before: str, after: str) -> bool:

@@ -48,6 +48,7 @@ node = test_apply.node  # a fixture
             bucket(policy={"Statement": ALLOW | {"Principal": "*"}}),
             "open buckets.new.policy=",
         ),
+        (bucket(), bucket(policy={"Statement": ALLOW | {"Principal": "*"} | FROM_HERE}), "open buckets.new.policy="),
         ({}, bucket(object_lock=lock("COMPLIANCE", 1)), "compliance buckets.new.object_lock="),
         (bucket(object_lock=lock("COMPLIANCE", 1)), bucket(object_lock=lock("COMPLIANCE", 2)), "compliance "),
         (bucket(object_lock=True), bucket(object_lock=lock("GOVERNANCE", 2)), ""),
