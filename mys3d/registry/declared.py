@@ -135,7 +135,7 @@ class ApplyDeclared(msgspec.Struct, frozen=True, array_like=True, tag="declared"
             return _MALFORMED
         if (self.finishes or self.after) and not self.revision:
             return _MALFORMED
-        if self.after and self.after.format != FORMAT:
+        if self.after and (self.after.format != FORMAT or self.after.revision > self.revision):
             return _MALFORMED
         found = (*(faults.number(item.bucket) for item, _ in self.expected), *(each.fault() for each in self.changes))
         return faults.number(self.revision) or faults.number(self.finished) or next(filter(None, found), "")

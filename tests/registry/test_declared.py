@@ -16,3 +16,9 @@ def test_only_the_latest_revision_changes_something_and_only_until_it_is_finishe
         assert machine.do(command).reason is Reason.RIGHTS_CHANGED
     assert declared.managed(machine.rows).finished == 2
     assert queries.bucket(machine.rows, "photos").trash_days == 9
+
+
+def test_a_record_is_of_no_revision_that_is_still_to_come(machine):
+    machine.done(BeginRevision(1, b"digest"))
+    record = declared.Record(1, declared.Subject("buckets", "photos"), revision=2)
+    assert machine.do(ApplyDeclared(1, 0, after=record)).reason is Reason.INVALID_COMMAND
