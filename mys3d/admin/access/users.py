@@ -350,8 +350,9 @@ async def show_secret(
     if caller is not None:
         raise S3Error("AccessDenied", Message("requests.only-from-this-machine"))
     await ports.registry.barrier()
-    key = _key_of_user(ports.registry.view(), request.access_key)
-    if key is None:
+    view = ports.registry.view()
+    key, owner = _key_of_user(view, request.access_key), queries.user_named(view, request.user)
+    if key is None or (request.user and owner != key.user):
         raise not_found(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
     return calls.KeyPair(access_key=key.access_key, secret_key=vault.open(key.access_key, key.sealed_secret))
 

@@ -298,6 +298,7 @@ class ShowSecret(Request[KeyPair], frozen=True):
     """Show the secret of a user's access key. The Helm chart fills the Secrets of applications with it."""
 
     access_key: Annotated[str, Meta(description="The access key.")]
+    user: Annotated[str, Meta(description="Only if it is a key of the user with this name.")] = ""
 
 
 class RotatedSecret(KeyPair, frozen=True):

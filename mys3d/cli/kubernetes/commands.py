@@ -89,8 +89,8 @@ def apply(namespace: str, name: str) -> None:
         if report.outcome is Outcome.APPLIED:
             echo(report.sentence)
             return
-        if report.outcome is Outcome.FAILED or time.monotonic() >= deadline:
-            raise Failure(report.sentence, code=Exit.CONFIG if report.outcome is Outcome.FAILED else Exit.TIMEOUT)
+        if report.outcome is not Outcome.WAITING or time.monotonic() >= deadline:
+            raise Failure(report.sentence, code=Exit.TIMEOUT if report.outcome is Outcome.WAITING else Exit.CONFIG)
         if report.sentence != logged:
             echo(logged := report.sentence, err=True)
         time.sleep(limits.kubernetes_poll_seconds)

@@ -38,6 +38,7 @@ class Order(msgspec.Struct, frozen=True):
 
 class Outcome(enum.StrEnum):
     APPLIED = "is applied"
+    INCOMPLETE = "is applied, but not all Secrets were written"
     FAILED = "was not applied"
     WAITING = "waits"
 

@@ -74,11 +74,13 @@ def apply_order(access: AdminAccess, order: Order) -> Report:
     """Apply the file at the node of this container."""
     try:
         declared, status = read(order.declaration, order.variables), call(access, calls.Status())
-        keys = [each.name for each in declared.state.things if isinstance(each, Key)]
-        if keys and status.copies.target < order.copies_count and not any(_secret_of(access, key) for key in keys):
+        keys = {each.name: each for each in declared.state.things if isinstance(each, Key)}
+        is_early = bool(keys) and status.copies.target < order.copies_count
+        if is_early and not any(_secret_of(access, key) for key in keys.values()):
             return Report(Outcome.WAITING, f"its keys are created once {order.copies_count} nodes hold copies")
         outcome, details = _apply(access, declared)
-        secrets = {each.access_key: _secret_of(access, each.access_key) for each in order.declaration.applications}
+        wanted = [keys[each.access_key] for each in order.declaration.applications]
+        secrets = {key.name: _secret_of(access, key) for key in wanted}
     except Failure as failure:
         return Report(Outcome.WAITING if failure.code in _PASSING else Outcome.FAILED, str(failure))
     return Report(outcome, details, status.cluster.region, {key: secret for key, secret in secrets.items() if secret})
@@ -92,10 +94,10 @@ def _apply(access: AdminAccess, declared: DeclaredFile) -> tuple[Outcome, str]:
     return Outcome.APPLIED if is_applied else Outcome.FAILED, details[: limits.kubernetes_complaint_chars_max]
 
 
-def _secret_of(access: AdminAccess, access_key: str) -> str:
-    """Empty: no user has this key."""
+def _secret_of(access: AdminAccess, key: Key) -> str:
+    """Empty: the user for whom it is declared has no such key. Someone else may have one of that name."""
     try:
-        return call(access, calls.ShowSecret(access_key)).secret_key
+        return call(access, calls.ShowSecret(key.name, key.user)).secret_key
     except Failure as failure:
         if failure.reason != Reason.NO_SUCH_ACCESS_KEY:
             raise

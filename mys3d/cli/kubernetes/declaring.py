@@ -66,13 +66,15 @@ class Declaring:
             report = msgspec.json.decode(finished.output(f"applying it in {node.name}"), type=Report)
         except msgspec.DecodeError as error:
             raise Unavailable(f"{node.name} has sent no report: {error}") from error
+        present = {each: self._secret(each.name) for each in present}  # someone may have created one meanwhile
         foreign = [each.name for each, secret in present.items() if secret is not None and not self._is_own(secret)]
         for each in present:
             if each.name not in foreign and each.access_key in report.secrets:
                 present[each] = self._write(each, report)
         if foreign:
             why = f"these Secrets were not made for this store, so choose other names for them: {', '.join(foreign)}"
-            report = Report(Outcome.FAILED if report.outcome is Outcome.APPLIED else report.outcome, why)
+            outcome = Outcome.INCOMPLETE if report.outcome is Outcome.APPLIED else report.outcome
+            report = Report(outcome, "; ".join(filter(None, (report.details, why))))
         self._report = Report(report.outcome, report.details)
         self._inputs = None if report.outcome is Outcome.WAITING else (self._ready, variables, _contents(present))
 

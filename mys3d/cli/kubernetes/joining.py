@@ -26,6 +26,9 @@ from mys3d.cli.kubernetes.api import Request, applied, get_if_exists
 from mys3d.cli.kubernetes.pod_exec import Execute
 from mys3d.cli.kubernetes.rollout import NODE_CONTAINER, WAITING_CONTAINER, Pod, StatefulSet
 from mys3d.errors import Unavailable
+from mys3d.health.troubles import Trouble
+from mys3d.messages import Message
+from mys3d.messages.wire import from_either
 
 # The scripts come from here and not from the chart, so that they also work in the pods of an earlier chart.
 _STATEMENT: Final = """
@@ -55,6 +58,7 @@ TELL: Final = 'printf "%s\\n" "$1" > "/tokens/new.$$"; mv "/tokens/new.$$" /toke
 class ClusterStatus(msgspec.Struct, frozen=True):
     writable: bool
     nodes: tuple[Member, ...]
+    troubles: tuple[Message, ...] = ()
 
 
 def status_at(execute: Execute, node: Pod) -> ClusterStatus:
@@ -62,10 +66,11 @@ def status_at(execute: Execute, node: Pod) -> ClusterStatus:
     what = f"`mys3d status` in {node.name}"
     text = execute(node.name, NODE_CONTAINER, ["mys3d", "status", "--json"], "").output(what, Exit.DEGRADED)
     try:
-        status = msgspec.json.decode(text, type=ClusterStatus)
+        status = msgspec.json.decode(text, type=ClusterStatus, dec_hook=from_either)
     except msgspec.DecodeError as error:
         raise Unavailable(f"{what} printed no status: {error}") from error
-    if not status.writable:
+    # Too few nodes for the copies is reported only with a majority, and a new node is the remedy for it.
+    if not status.writable and Trouble.FEW_TAKERS not in status.troubles:
         raise Unavailable(f"the cluster accepts no writes: see {what}")
     return status
 

@@ -59,4 +59,8 @@ def test_a_node_applies_it_and_tells_the_secrets_that_it_has(tmp_path):
             refused = apply("another-secret", managed=True, revision=revision)
             assert (refused.outcome, refused.secrets) == (Outcome.FAILED, managed.secrets)
         assert apply("another-secret", managed=True, revision=3).secrets == managed.secrets | {"cron": "another-secret"}
+
+        # An entry that names the key of another user does not get its secret.
+        claimed = apply(managed=True, revision=4, users={"job": {"keys": {"JOBKEY": {}, "app": {}, "cron": {}}}})
+        assert (claimed.outcome, claimed.secrets.keys() & {"app", "cron"}) == (Outcome.FAILED, set())
     assert apply().outcome is Outcome.WAITING

@@ -17,7 +17,7 @@ PODS = {0: Pod("store-0", "old", ready_seconds=9), 1: Pod("store-1", "new", read
 
 class Release:
     def __init__(self):
-        self.secrets, self.orders = {}, []
+        self.secrets, self.orders, self.created_meanwhile = {}, [], {}
         self.report = Report(Outcome.APPLIED, "", "here", {"app": "its-secret"})
         clock = itertools.count(0, 100).__next__
         self._declaring = Declaring(self._request, self._execute, "apps", "store", DECLARATION, clock)
@@ -38,6 +38,7 @@ class Release:
 
     def _execute(self, pod, container, command, text):
         assert pod == "store-1", "the others lack the command, or are not ready"
+        self.secrets |= self.created_meanwhile
         self.orders.append(msgspec.json.decode(text, type=Order))
         return Finished(0, msgspec.json.encode(self.report).decode())
 
@@ -68,6 +69,6 @@ def test_no_secret_is_written_before_its_key_exists():
 def test_a_secret_of_someone_else_is_left_alone():
     release, foreign = Release(), {"metadata": {"labels": {"mys3d/store": "other"}}, "data": {}}
     release.give(b"one")
-    release.secrets["app-s3"] = foreign
-    assert release.reconcile().startswith("the declared file was not applied: these Secrets were not made for this")
+    release.created_meanwhile = {"app-s3": foreign}
+    assert release.reconcile().startswith("the declared file is applied, but not all Secrets were written: these")
     assert release.secrets["app-s3"] is foreign

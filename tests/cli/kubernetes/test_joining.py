@@ -1,12 +1,18 @@
 """Founding and joining: against a release in memory, and the scripts for the pods in a real shell."""
 
+import contextlib
+import json
 import random
 import subprocess
 
 import pytest
 
 from mys3d.cli.kubernetes import joining
+from mys3d.cli.kubernetes.joining import status_at
+from mys3d.cli.kubernetes.pod_exec import Finished
+from mys3d.cli.kubernetes.rollout import Pod
 from mys3d.errors import Unavailable
+from mys3d.health.troubles import Trouble
 from tests.cli.kubernetes.namespace import Namespace
 
 
@@ -202,3 +208,10 @@ def test_a_pod_takes_a_token_once_and_only_for_the_volume_that_it_has_described(
 def test_a_reason_stays_text(tmp_path, shell):
     shell(joining.TELL, "run `touch x` $(touch y) \\n")
     assert (tmp_path / "tokens" / "reason").read_text() == "run `touch x` $(touch y) \\n\n"
+
+
+@pytest.mark.parametrize("trouble", [Trouble.FEW_TAKERS, Trouble.NO_MAJORITY])
+def test_a_cluster_that_accepts_no_writes_tells_its_members_only_with_a_majority(trouble):
+    printed = json.dumps({"writable": False, "nodes": [], "troubles": [str(trouble)]})
+    with contextlib.nullcontext() if trouble is Trouble.FEW_TAKERS else pytest.raises(Unavailable, match="no writes"):
+        assert status_at(lambda *_: Finished(8, printed), Pod("store-0", "")).nodes == ()
