@@ -23,7 +23,7 @@ release-check: ## Run every proof on this commit, or continue doing so; ONLY=tes
 campaign-tools: ## Install the programs that the campaigns for root need (root, Debian)
 	apt-get install -y iproute2 iptables e2fsprogs xfsprogs btrfs-progs util-linux fuse3 strace buildah \
 		mmdebstrap debian-archive-keyring systemd-container qemu-system-arm cpio faketime mergerfs lxcfs \
-		docker.io podman slirp4netns uidmap
+		docker.io podman slirp4netns uidmap containerd runc containernetworking-plugins catatonit conntrack
 
 ##@ Campaigns: nodes and networks fail
 
@@ -309,12 +309,16 @@ bench-others: setup ## Check that the other stores of the benchmark start, on lo
 
 ##@ Campaigns: containers
 
-# Both need a base image, as image-test does, and take its BUILD.
+# All need a base image, as image-test does, and take its BUILD.
 docker-manual: setup ## Run the Docker commands of the README and the manual, and the README's under rootless Podman (root)
 	@$(campaign) tests/image/test_manual.py $(ARGS)
 
 docker-from-minio: setup ## Replace MinIO in six Compose files and go back; kill the import and fill its volume (root)
 	@$(campaign) tests/image/test_from_minio.py $(ARGS)
+
+# QUICK=1 only installs the package again, in the image of the last run.
+kubelet: setup ## Run the image and the Helm chart under a real kubelet, in a user namespace (root)
+	@$(campaign) tests/kubelet $(ARGS)
 
 ##@ Campaigns: moving from MinIO
 
