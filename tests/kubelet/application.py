@@ -33,6 +33,8 @@ def write(client: Any, bucket: str) -> None:
         try:
             answer = client.put_object(Bucket=bucket, Key=key, Body=body_of(key))
             print("written", key)
+            if "VersionId" in answer:
+                print("version", key)
             if answer["ResponseMetadata"]["RetryAttempts"]:
                 print("retried", key)
             read(client, bucket, key)

@@ -16,7 +16,6 @@ from tests.kubelet.worker import Cluster, last_lines, offer_volume
 from tests.outside.release import BUCKET, CHART, NAME
 
 NAMESPACE: Final = "shop"
-APPLICATION_SECRET: Final = "app-s3"
 PATIENCE_SECONDS: Final = 900  # the machine may be busy with other things
 BOTO3: Final = ("boto3", "botocore", "s3transfer", "jmespath", "dateutil", "urllib3", "six")
 PROGRAM: Final = ("python", "/application/application.py")
@@ -81,13 +80,13 @@ class Store:
 
         self.until(lambda: len(self.nodes()) == count and is_healthy(), f"{count} nodes are healthy")
 
-    def start_pod(self, name: str, command: list[str], memory: str = "256Mi") -> None:
+    def start_pod(self, name: str, command: list[str], secret: str = BUCKET, memory: str = "256Mi") -> None:
         """A pod of the application, which meets the "restricted" standard."""
         container = {
             "name": "application",
             "image": IMAGE,  # for its Python
             "command": command,
-            "envFrom": [{"secretRef": {"name": APPLICATION_SECRET}}],
+            "envFrom": [{"secretRef": {"name": secret}}],
             "resources": {"requests": {"memory": "32Mi", "cpu": "100m"}, "limits": {"memory": memory}},
             "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
             "volumeMounts": [{"name": "application", "mountPath": "/application", "readOnly": True}],
@@ -102,9 +101,9 @@ class Store:
 
     @contextmanager
     def application(self, bucket: str = BUCKET) -> Iterator["Application"]:
-        """A pod that writes meanwhile. Afterwards it reads all that was ever acknowledged in its bucket."""
+        """A pod that writes meanwhile, with the Secret of its bucket's name. Then it reads all that the bucket got."""
         pod = Application(self, f"application-{time.monotonic_ns()}", bucket)
-        self.start_pod(pod.name, [*PROGRAM, "write", bucket])
+        self.start_pod(pod.name, [*PROGRAM, "write", bucket], secret=bucket)
         try:
             self.until(lambda: self.container(pod.name).get("started"), "the application has started")
             pod.until_written()

@@ -21,7 +21,7 @@ from tests.clients.cache import NotInstallable
 from tests.harness.disks import NotHere
 from tests.harness.software import ROOT
 from tests.kubelet import images, worker
-from tests.kubelet.store import APPLICATION_SECRET, NAMESPACE, Store, create_namespace
+from tests.kubelet.store import PROGRAM, Store, create_namespace
 from tests.kubelet.user_namespace import ENVIRONMENT, FIRST_ID
 from tests.outside.kubernetes import ApiError
 from tests.outside.release import BUCKET, NAME
@@ -29,13 +29,22 @@ from tests.outside.release import BUCKET, NAME
 pytestmark = pytest.mark.campaign
 
 PAGE: Final = ROOT / "docs/deploy/kubernetes.md"
-SECRET: Final = "the-first-secret"
+OLD_SECRET, NEW_SECRET = "the-first-secret", "the-second-secret"
 GROW: Final = "import time; kept = [time.sleep(0.05) or b'x' * (1 << 20) for _ in range(128)]"  # to 128 MiB
 # Five nodes have to fit on a machine with two cores. All other values are the defaults.
 VALUES: Final = {
     "resources": {"requests": {"cpu": "200m"}},
-    "rootKeySecret": "root",
-    "environment": {"MYS3D_BUCKET": BUCKET},
+    "declared": {
+        "managed": True,
+        "revision": 1,
+        "buckets": {BUCKET: {}, "reports": {}},
+        "users": {
+            BUCKET: {"policies": [f"read-write@{BUCKET}"]},  # the cluster generates its secret
+            "reports": {"policies": ["read-write@reports"], "secret_env": "REPORTS"},
+        },
+    },
+    "declaredSecrets": {"REPORTS": {"name": "given", "key": "password"}},
+    "applicationSecrets": [{"name": name, "accessKey": name} for name in (BUCKET, "reports")],
 }
 
 
@@ -43,6 +52,8 @@ VALUES: Final = {
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
     place = tmp_path_factory.mktemp("kubelet")
     with ExitStack() as stack:
+        # SIGTERM ends it as Ctrl-C does, so that the control groups and the worker's disk are removed.
+        stack.callback(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, signal.default_int_handler))
         try:
             worker.require_programs()
             archives = [images.node_archive(place, is_quick=bool(os.environ.get("QUICK"))), images.pause_archive(place)]
@@ -50,12 +61,7 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
             store = create_namespace(stack.enter_context(worker.cluster(place, archives)))
         except (NotHere, NotInstallable) as reason:
             pytest.skip(str(reason))
-        store.api(
-            "POST", "secrets", {"metadata": {"name": "root"}, "stringData": {"access_key": "app", "secret_key": SECRET}}
-        )
-        keys = {"AWS_ACCESS_KEY_ID": "app", "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_DEFAULT_REGION": "us-east-1"}
-        keys["AWS_ENDPOINT_URL"] = f"http://{NAME}.{NAMESPACE}.svc:9000"
-        store.api("POST", "secrets", {"metadata": {"name": APPLICATION_SECRET}, "stringData": keys})
+        store.api("POST", "secrets", {"metadata": {"name": "given"}, "stringData": {"password": OLD_SECRET}})
         try:
             store.helm("install", VALUES)
             assert len(store.nodes()) == 3, "the command returns when all nodes are ready"
@@ -83,6 +89,10 @@ def documented(part: str) -> str:
 
 def type_documented(store: Store, part: str) -> str:
     return store.kubectl(*documented(part).split()[1:])
+
+
+def asks_for_approval(store: Store, pod: str) -> bool:
+    return "annotate" in store.cluster.plane.kubectl("logs", pod, "-c", "token", check=False).stdout
 
 
 def test_the_worker_is_no_root_of_this_machine(store: Store) -> None:
@@ -130,6 +140,31 @@ def test_no_request_fails_while_a_pod_is_deleted(store: Store) -> None:
         assert not application.lines("failed")
 
 
+def test_an_upgrade_changes_a_bucket_and_a_secret_and_restarts_no_node(store: Store) -> None:
+    before = store.nodes()
+    with store.application("reports") as reports:
+        assert not reports.lines("version")
+    with store.application() as bystander:
+        store.api("PATCH", "secrets/given", {"stringData": {"password": NEW_SECRET}})
+        store.helm("upgrade", {"declared": {"revision": 2, "buckets": {"reports": {"versioning": True}}}})
+        with store.application("reports") as reports:
+            assert store.kubectl("exec", reports.name, "--", "printenv", "AWS_SECRET_ACCESS_KEY").strip() == NEW_SECRET
+            assert reports.lines("version")
+            words = ["exec", "-i", reports.name, "--", "env", f"AWS_SECRET_ACCESS_KEY={OLD_SECRET}", *PROGRAM]
+            old = store.cluster.plane.kubectl(*words, "verify", "reports", stdin=reports.lines("read")[0], check=False)
+            assert "SignatureDoesNotMatch" in old.stderr
+        assert not bystander.lines("failed")
+    assert store.nodes() == before
+
+
+def test_an_upgrade_with_an_invalid_file_fails_and_names_the_fault(store: Store) -> None:
+    before = store.nodes()
+    done = store.helm("upgrade", {"declared": {"revision": 3, "buckets": {BUCKET: {"trash_days": "x"}}}}, check=False)
+    assert done.returncode != 0
+    assert "trash_days" in done.stdout + done.stderr
+    assert store.nodes() == before
+
+
 def test_the_liveness_probe_restarts_a_frozen_node(store: Store) -> None:
     before, pod = store.nodes(), f"{NAME}-1"
     with store.application() as application:
@@ -156,13 +191,9 @@ def test_no_request_fails_while_an_upgrade_replaces_all_pods(store: Store) -> No
 
 def test_a_pod_that_has_lost_its_volume_replaces_its_member_once_that_is_approved(store: Store) -> None:
     count, pod = len(store.nodes()), f"{NAME}-1"
-
-    def asks() -> bool:
-        return "annotate" in store.cluster.plane.kubectl("logs", pod, "-c", "token", check=False).stdout
-
     with store.application() as application:
         store.kubectl("delete", f"persistentvolumeclaim/data-{pod}", f"pod/{pod}")
-        store.until(asks, "the new pod asks for an approval")
+        store.until(lambda: asks_for_approval(store, pod), "the new pod asks for an approval")
         type_documented(store, "annotate pod")
         store.until_healthy(count)
         assert not application.lines("failed")
@@ -176,7 +207,8 @@ def test_no_request_fails_while_the_release_grows_to_five_nodes_and_one_leaves(s
         application.verify()
         type_documented(store, "-- mys3d leave")
         store.until(lambda: f"{NAME}-4" not in type_documented(store, "-- mys3d status"), "the node has left")
-        store.until(lambda: store.api("GET", f"configmaps/{NAME}-rollout")["data"]["needed"] == "4", "that was noticed")
+        # The manual allows a minute for this. Until then, the chart may refuse to remove the pod.
+        store.until(lambda: asks_for_approval(store, f"{NAME}-4"), "its pod has noticed that")
         store.helm("upgrade", {"nodes": 4})
         store.until_healthy(4)
         assert before.items() <= store.nodes().items(), "no other node was restarted"
