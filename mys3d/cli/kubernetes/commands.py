@@ -73,16 +73,17 @@ def check() -> None:
 @click.argument("name")
 def apply(namespace: str, name: str) -> None:
     """Have the cluster of a StatefulSet apply the declared file, and fail if it does not."""
-    from mys3d.cli.kubernetes.controller import read_stateful_set
+    from mys3d.cli.kubernetes.controller import check_current, read_stateful_set
     from mys3d.cli.kubernetes.declaring import Declaring
     from mys3d.cli.kubernetes.pod_exec import execute
 
-    server = ApiServer.of_this_pod()
-    declaring = Declaring(server.request, partial(execute, server, namespace), namespace, name, _declaration())
+    server, declaration = ApiServer.of_this_pod(), _declaration()
+    declaring = Declaring(server.request, partial(execute, server, namespace), namespace, name, declaration)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(Exit.INTERRUPTED))
     deadline, logged = time.monotonic() + limits.kubernetes_apply_seconds, ""
     while True:
         try:
+            check_current(server.request, namespace, name, declaration)
             report = declaring.reconcile(read_stateful_set(server.request, namespace, name))
         except Unavailable as error:
             report = Report(Outcome.WAITING, str(error))

@@ -46,9 +46,9 @@ class Controller:
         self._declaring: Final = declaration and Declaring(request, execute, namespace, name, declaration)
         self._joining: Final = Joining(request, execute, namespace, name)
         self._request, self._check, self._name, self._ready_file = request, check, name, ready_file
-        self._namespace = namespace
+        self._namespace, self._digest = namespace, declaration.digest if declaration else ""
         self._budget_path: Final = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/{name}"
-        self._state_path: Final = f"/api/v1/namespaces/{namespace}/configmaps/{name}-rollout"
+        self._state_path: Final = _state_path(namespace, name)
         self._pods_path: Final = f"/api/v1/namespaces/{namespace}/pods"
 
     def reconcile(self) -> str:
@@ -85,12 +85,23 @@ class Controller:
         published = self._get(self._state_path).get("data") or {}
         before = published.get("needed", "")
         needed = needed_count(nodes, self._check, int(before) if before.isdecimal() else None)
-        data = {"needed": str(needed), "state": state, "declared": declared}
+        data = {"needed": str(needed), "state": state, "declared": declared, "declaration": self._digest}
         if not data.items() <= published.items():
             self._request("PATCH", self._state_path, {"data": data})
 
     def _get(self, path: str) -> Any:
         return self._request("GET", path, None)
+
+
+def _state_path(namespace: str, name: str) -> str:
+    return f"/api/v1/namespaces/{namespace}/configmaps/{name}-rollout"
+
+
+def check_current(request: Request, namespace: str, name: str, declaration: Declaration) -> None:
+    """Raise Unavailable unless the controller has this declaration. Helm leaves a Job running after a rollback."""
+    published = request("GET", _state_path(namespace, name), None).get("data") or {}
+    if published.get("declaration") != declaration.digest:
+        raise Unavailable("the controller has another declared file: it is starting, or the release was changed since")
 
 
 def _is_closed(budget: Mapping[str, Any]) -> bool:

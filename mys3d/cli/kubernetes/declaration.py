@@ -4,6 +4,7 @@ Invariant: the file is only passed on here, so the controller loads none of the 
 """
 
 import enum
+from hashlib import sha256
 from typing import Any, Final
 
 import msgspec
@@ -26,6 +27,10 @@ class Declaration(msgspec.Struct, frozen=True):
     secrets: dict[str, SecretKey] = {}  # by the variable that `secret_env` names
     applications: tuple[Application, ...] = ()
     endpoint: str = ""
+
+    @property
+    def digest(self) -> str:
+        return sha256(msgspec.json.encode(self)).hexdigest()
 
 
 class Order(msgspec.Struct, frozen=True):

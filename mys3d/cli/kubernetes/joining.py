@@ -96,7 +96,11 @@ class Joining:
             marker = get_if_exists(self._request, self._marker_path)
         except Unavailable as error:
             return f"no pod can join, because {error}"
-        founder = None if marker is None else (marker.get("data") or {}).get("founder", "")
+        data = None if marker is None else marker.get("data") or {}
+        if data is not None and "founder" not in data and not any(pod.is_running for pod in pods.values()):
+            taken = f"the ConfigMap {marker_name(self._name)} belongs to something else"
+            return f"no cluster is founded, because {taken}. Install a new release with `nameOverride`"
+        founder = None if data is None else data.get("founder", "")
         seen = (founder, nodes.replicas, [pod.resource_version for pod in pods.values()])
         if seen != self._seen or self._clock() >= self._due_at:  # a pod may wait for days, and an exec is not cheap
             try:

@@ -1,6 +1,9 @@
 """The order of the controller's steps. tests/outside/test_kubernetes.py runs it against a real API server."""
 
-from mys3d.cli.kubernetes.controller import Controller
+import pytest
+
+from mys3d.cli.kubernetes.controller import Controller, check_current
+from mys3d.cli.kubernetes.declaration import Declaration
 from mys3d.errors import Unavailable
 
 
@@ -57,3 +60,24 @@ def test_without_the_api_server_no_eviction_is_allowed(tmp_path):
     documents.is_down = True
     assert controller.reconcile() == "waiting, because the API server is down"
     assert not ready.exists()
+
+
+def test_a_job_applies_only_the_file_that_the_controller_has(tmp_path):
+    documents, published = Documents(), {}
+
+    def request(method, path, body):
+        if not path.endswith("-rollout"):
+            return documents.request(method, path, body)
+        published.update(body or {})
+        return published
+
+    def execute(*_):
+        raise Unavailable("no node runs")
+
+    old, new = Declaration({"revision": 1}), Declaration({"revision": 2})
+    Controller(request, execute, lambda *_: (), "apps", "store", tmp_path / "ready", new).reconcile()
+    check_current(request, "apps", "store", new)
+    for rolled_back in (old, None):
+        Controller(request, execute, lambda *_: (), "apps", "store", tmp_path / "ready", rolled_back).reconcile()
+        with pytest.raises(Unavailable, match="another declared file"):
+            check_current(request, "apps", "store", new)

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from mys3d.cli.kubernetes import joining
-from mys3d.cli.kubernetes.joining import status_at
+from mys3d.cli.kubernetes.joining import Joining, status_at
 from mys3d.cli.kubernetes.pod_exec import Finished
-from mys3d.cli.kubernetes.rollout import Pod
+from mys3d.cli.kubernetes.rollout import Pod, StatefulSet
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble
 from tests.cli.kubernetes.namespace import Namespace
@@ -215,3 +215,9 @@ def test_a_cluster_that_accepts_no_writes_tells_its_members_only_with_a_majority
     printed = json.dumps({"writable": False, "nodes": [], "troubles": [str(trouble)]})
     with contextlib.nullcontext() if trouble is Trouble.FEW_TAKERS else pytest.raises(Unavailable, match="no writes"):
         assert status_at(lambda *_: Finished(8, printed), Pod("store-0", "")).nodes == ()
+
+
+def test_a_config_map_of_someone_else_is_not_taken_for_the_marker():
+    joining = Joining(lambda *_: {"data": {"setting": "of the parent"}}, None, "apps", "store")
+    waiting = StatefulSet("store", 1, "first", 0, {0: Pod("store-0", "first", is_waiting=True)})
+    assert "store-cluster belongs to something else" in joining.reconcile(waiting)

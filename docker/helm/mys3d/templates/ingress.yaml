@@ -4,7 +4,7 @@
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: {{ include "mys3d.name" . }}
+  name: {{ include "mys3d.name" . | quote }}
   labels: {{ include "mys3d.labels" . }}
   {{- with $ingress.annotations }}
   annotations: {{ toJson . }}
@@ -23,5 +23,5 @@ spec:
         paths:
           - path: /
             pathType: Prefix
-            backend: {service: {name: {{ include "mys3d.name" . }}, port: {name: s3}}}
+            backend: {service: {name: {{ include "mys3d.name" . | quote }}, port: {name: s3}}}
 {{- end }}

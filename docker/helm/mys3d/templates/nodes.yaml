@@ -67,7 +67,7 @@ volumeMounts:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   labels: {{ include "mys3d.labels" . }}
 spec:
   replicas: {{ int $values.nodes }}

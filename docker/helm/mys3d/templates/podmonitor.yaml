@@ -4,7 +4,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ include "mys3d.name" . }}
+  name: {{ include "mys3d.name" . | quote }}
   labels: {{ merge (dict) ($monitor.labels | default dict) (include "mys3d.labels" . | fromYaml) | toJson }}
 spec:
   selector:

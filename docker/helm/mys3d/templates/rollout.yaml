@@ -47,7 +47,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ $set }}
+  name: {{ quote $set }}
   labels: {{ include "mys3d.labels" . }}
 spec:
   maxUnavailable: 1

@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   labels: {{ include "mys3d.labels" . }}
 spec:
   type: {{ .Values.service.type }}
