@@ -312,7 +312,7 @@ class TestEveryInvariantCanFail:
     @pytest.mark.parametrize(
         ("key", "row", "sentence"),
         [
-            (b"?odd", b"", "there is no such table"),
+            (b"\x7fodd", b"", "there is no such table"),
             (keys.OUTCOMES + b"short", b"\x90", "a key of 6 bytes in a table of 17"),
             (keys.NOW + b"x", b"\x90", "a key of 2 bytes in a table of 1"),
             (keys.body(BodyId(10**6)), codec.encode(BodyRow(1, 0, 0, 0, 0)), "its id is newer than entry"),
