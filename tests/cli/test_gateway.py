@@ -15,6 +15,7 @@ from mys3d.node.services import S3Settings
 
 @pytest.mark.slow
 def test_it_refuses_a_node_that_runs_other_software() -> None:
+    # The settings have the form of 0.13, which this software cannot decode.
     settings = S3Settings("", (), (), "", True, True, False, (), False, Address("127.0.0.1", 1), None)
     setup = msgspec.msgpack.encode(Setup(NodeId("n"), "older", settings, (), (), False, "info", "text", (0, 0, 0)))
     ended = subprocess.run([sys.executable, "-m", PROGRAM], input=setup, capture_output=True, timeout=60, check=False)

@@ -57,9 +57,10 @@ PROGRAM: Final = "mys3d.cli.gateway"
 
 async def run_gateway(encoded: bytes) -> None:
     """Serve until the node has gone. Raises Unavailable."""
-    setup = msgspec.msgpack.decode(encoded, type=Setup)
-    if setup.software != installation().fingerprint:
+    # This comes first, because the other fields may have another form in the software of the node.
+    if msgspec.msgpack.decode(encoded)["software"] != installation().fingerprint:
         raise Unavailable(Message("start.software-replaced"))
+    setup = msgspec.msgpack.decode(encoded, type=Setup)
     set_up_logging(setup.log_level, setup.log_format)
     files = setup.certificate
     await Gateway(setup, await checked_certificate((Path(files[0]), Path(files[1])) if files else None)).run()
