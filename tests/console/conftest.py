@@ -16,6 +16,7 @@ from trio.testing import MockClock
 
 import mys3d.console.pages  # noqa: F401 (it fills the table of pages)
 from mys3d.admin.access.console_links import Links
+from mys3d.admin.calls import Endpoint
 from mys3d.admin.services import Services as Calls
 from mys3d.admin.topology.capacity import Configured
 from mys3d.api.services import Services
@@ -151,6 +152,7 @@ async def stranger(
         "recent": Recent(ports.clock),
         "reclaimer": Reclaimer(ports, Collector(ports, node.missing), float),
         "configured": Configured(),
+        "endpoint": Endpoint(),
         "changed_keys": ChangedKeys(ports.registry),
     }
     calls = Calls(**{each.name: given.get(each.name) for each in fields(Calls)})  # pages that are tested use no others
