@@ -143,17 +143,18 @@ def text_to_keep(stored: str | None, text: str) -> str:
     if stored is None or not (is_minio_policy(stored) and is_minio_policy(text)):
         return text
     try:
-        return stored if _labels(stored) == _labels(text) and is_same_text(stored, text) else text
+        return stored if stored == text or _without_layout(stored) == _without_layout(text) else text
     except RecursionError:  # MinIO ignores unknown fields, however deep they are
         return text
 
 
-def _labels(text: str) -> tuple[object, ...]:
-    """What a policy with MinIO's meaning has besides its permissions."""
+def _without_layout(text: str) -> tuple[object, ...]:
+    """The other fields, the Sids and the permissions of a policy with MinIO's meaning."""
     document = _unwrapped(text)
     fields = document if isinstance(document, dict) else {}
     named = {name.lower(): value for name, value in fields.items() if value and name.lower() != "statement"}
-    return named, *(each.get("Sid") or "" for each in written_statements(text))
+    statements = written_in(document)
+    return named, [each.get("Sid") or "" for each in statements], set(map(_essence, statements))
 
 
 def _essence(value: object, name: str = "") -> object:
@@ -163,7 +164,7 @@ def _essence(value: object, name: str = "") -> object:
     if isinstance(value, dict):
         return frozenset((key, _essence(each, key)) for key, each in value.items() if key != "Sid" and each != {})
     values = value if isinstance(value, list) else [value]
-    return frozenset(each if isinstance(each, str) else json.dumps(each) for each in values)
+    return frozenset(str(each).lower() if isinstance(each, bool) else str(each) for each in values)
 
 
 def _unwrapped(text: str) -> object:
