@@ -257,7 +257,7 @@ declared_faults_max: Final = 20
 declared_bytes_max: Final = 120 * KIB
 apply_body_bytes_max: Final = 256 * KIB  # The body size of the admin call `apply`, which carries such a file.
 declared_acknowledgements_max: Final = 3_000  # Acknowledgements in a managed file: one for each entry.
-declared_attempts_max: Final = 10  # Attempts of a managed file, and of each step, while others change the same things.
+declared_attempts_max: Final = 10  # Attempts of a declared file, and of each step, while others change the same things.
 # Users and keys that were removed from a managed file and deleted, and still need an acknowledgement to come back.
 declared_removed_max: Final = 10_000
 declared_secrets_max: Final = 8  # Latest secrets of a key. A managed file needs an acknowledgement to return to one.

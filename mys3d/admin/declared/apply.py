@@ -11,7 +11,7 @@ import json
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, cast
 
 from msgspec.structs import replace
 
@@ -46,15 +46,10 @@ from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.ports import Ports, Registry
 from mys3d.registry import declared, members, queries
-from mys3d.registry.commands import (
-    ApplyDeclared,
-    CreateBucket,
-)
+from mys3d.registry.commands import ApplyDeclared, CreateBucket
 from mys3d.registry.declared import Change, Managed, Subject
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
-
-_ATTEMPTS_MAX: Final = 10  # when others change the same rights at the same time
 
 
 @dataclass(slots=True)
@@ -75,7 +70,7 @@ class _Fenced:
         return getattr(self._registry, name)
 
     async def propose(self, command: Change) -> Applied:
-        if members.below(self._registry.view(), members.MANAGED_FILES):  # so there is no such file
+        if members.below(self._registry.view(), members.MANAGED_FILES):  # no managed file can have begun yet
             return await self._registry.propose(command)
         return await self._registry.propose(ApplyDeclared(self._managed.revision, self._managed.finished, (command,)))
 
@@ -113,7 +108,7 @@ async def apply_state(
     owner = UserId(root.access_key)
     if state.revision and not state.faults:
         return await follow(ports, vault, state, owner, save, dry_run=dry_run)
-    for _ in range(_ATTEMPTS_MAX):
+    for _ in range(limits.declared_attempts_max):
         view = ports.registry.view()
         managed = declared.managed(view)
         if managed.revision and not (state.faults or state.yields):
@@ -180,7 +175,7 @@ async def _note(
 
 async def _repeated(ports: Ports, step: Callable[[], Awaitable[Any]]) -> None:
     """Do something that others may hinder by a change at the same time."""
-    for _ in range(_ATTEMPTS_MAX - 1):
+    for _ in range(limits.declared_attempts_max - 1):
         try:
             await step()
             return

@@ -59,6 +59,8 @@ def of_setting(setting: str, bucket: Bucket, here: Any, wanted: Any) -> Risk | N
         return Risk.OPEN if _opens(here, wanted) else None
     if setting == "object_lock":
         return Risk.COMPLIANCE if wanted.mode is Mode.COMPLIANCE else None
+    if isinstance(wanted, ScheduleSettings) and wanted.locks != (here or ScheduleSettings()).locks:
+        return Risk.COMPLIANCE  # they are longer, since `weakens_lock` has refused shorter ones
     if setting == "tags":  # policies can ask for them
         return Risk.WIDEN if bucket.has_abac else None
     if _expires(setting, here, wanted):

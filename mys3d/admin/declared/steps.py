@@ -333,6 +333,8 @@ class Planner:
                 step.changes.append(ReplaceSecrets(self._vault.generation, (Replacement(key.access_key, b"", sealed),)))
                 if not known or secret in known:  # it may have been replaced because it had leaked
                     step.risks.append((Risk.SECRET, ""))
+        elif not wanted.secret and known[:1] not in ((), (secret,)):  # a new one would lock its clients out
+            step.note("secret", "the one that was given", "a generated one", is_kept=True)
         if (policy or (former is not None and former.has_limits)) and policy != key.policy:
             step.changes.append(ChangeKey(key.access_key, policy=policy))
             step.note("limits", *(title_of_policy(each) if each else "none" for each in (key.policy, policy)))

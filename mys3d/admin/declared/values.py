@@ -33,9 +33,8 @@ PUBLIC: Final[Mapping[str, str]] = {
     "none": "none", "read": "read", "write": "write", "read-write": "read-write",
     "private": "none", "download": "read", "upload": "write", "public": "read-write",
 }  # fmt: skip
-_STEM: Final = (
-    "rule"  # of the ids of rules that have none. It is not random, so that the same file gives the same rules
-)
+# Rules without an id get one that begins with this. It is not random, so that the same file gives the same rules.
+_STEM: Final = "rule"
 _MINIMUM: Final = "TransitionDefaultMinimumObjectSize"  # a header in the API, and a member in the AWS CLI's output
 
 

@@ -162,6 +162,13 @@ async def test_a_target_is_changed_and_no_secret_is_stored_or_shown(node: Node) 
     assert await encryption_keys.list_all(node[0], calls.ListEncryptionKeys()) == []
 
 
+async def test_a_key_whose_secret_is_no_longer_given_keeps_it_and_is_reported(node: Node) -> None:
+    await revise(node, 1, APP)
+    done = await revise(node, 2, {"users": {"app": {"new_secret_file": "a"}}})
+    assert [(each.thing, each.field) for each in done.differences] == [("app", "secret")]
+    assert (secret(node), done.secrets) == ("first-secret", [])
+
+
 async def test_two_sites_get_the_same_users_and_other_digests(make_grid: Any, make_keychain: Any) -> None:
     sites = [(await prepared(await make_grid(2), make_keychain))[number] for number in range(2)]
     await revise(sites[0], 1, {"users": {"app": {"secret": "older-secret"}}})

@@ -24,6 +24,10 @@ from tests.admin.declared.test_managed import (
 node = test_apply.node  # a fixture
 
 
+def locked_snapshots(count: int, span: str) -> dict[str, Any]:
+    return bucket(snapshots={"daily": count, "lock": {"daily": span}})
+
+
 @pytest.mark.parametrize(
     ("before", "after", "line"),
     [
@@ -38,7 +42,9 @@ node = test_apply.node  # a fixture
         (bucket(trash_days=30), bucket(), "expire buckets.new.trash_days=none"),
         (bucket(versioning=True), bucket(), "expire buckets.new.versioning=none"),
         (bucket(snapshots={"daily": 7}), bucket(snapshots={"daily": 1}), "expire buckets.new.snapshots="),
-        (bucket(snapshots={"daily": 7}), bucket(snapshots={"daily": 7, "lock": {"daily": "3d"}}), ""),
+        (bucket(snapshots={"daily": 7}), locked_snapshots(7, "3d"), "compliance "),
+        (locked_snapshots(7, "3d"), locked_snapshots(7, "30d"), "compliance buckets.new.snapshots="),
+        (locked_snapshots(7, "3d"), locked_snapshots(9, "3d"), ""),
         ({}, bucket(public="read"), "open buckets.new.public=read"),
         (bucket(public="read"), bucket(public="read-write"), "open buckets.new.public=read-write"),
         (bucket(public="read-write"), bucket(public="read"), ""),
