@@ -32,6 +32,7 @@ OUTCOMES: Final[dict[str, _Outcome]] = {
     "registry.snapshots-reserved": _Outcome(Exit.REFUSED),
     "registry.too-many-snapshots": _Outcome(Exit.REFUSED),
     "snapshots.exists": _Outcome(Exit.REFUSED),
+    "takeover.may-need-records": _Outcome(Exit.REFUSED),
     "takeover.needs-records": _Outcome(Exit.REFUSED),
     "takeover.no-token": _Outcome(Exit.REFUSED),
     "takeover.nothing-to-accept": _Outcome(Exit.REFUSED),

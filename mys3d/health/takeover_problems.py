@@ -1,8 +1,10 @@
 """What the takeover of a MinIO volume needs a person for."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Final
 
+from mys3d.health import import_problems
 from mys3d.model.imports import Import, Phase, TakeoverState
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import NodeStatus
@@ -26,6 +28,14 @@ DIFFERS: Final = Template(
     "takeover.differs-risk",
     "takeover.differs-remedy",
 )
+# In place of the warnings that suggest `import finish`, while that is refused.
+_WITHOUT_FINISH: Final = {
+    each.name: replace(each, name=f"{each.name}-after-takeover", remedy=remedy, calls=())
+    for each, remedy in (
+        (import_problems.DIFFERS, "takeover.later-differs-remedy"),
+        (import_problems.PAUSED, "takeover.later-paused-remedy"),
+    )
+}
 
 
 def takeover_among(answers: Iterable[NodeStatus]) -> TakeoverState | None:
@@ -39,8 +49,14 @@ def with_takeover(of_import: list[Problem], state: TakeoverState | None, job: Im
         return of_import
     problems = [MINIO_RAN.problem(state.path)] if state.has_minio_run else []
     if job is None or job.id != state.job or job.phase is not Phase.DONE:
-        return problems + of_import
+        return problems + [_without_finish(each) if state.needs_records else each for each in of_import]
     if job.differences_count and not state.is_accepted:
         template = DIFFERS if state.is_complete else UNREADY
         problems.append(template.problem(state.path, job.changed_at, count=job.differences_count))
     return problems
+
+
+def _without_finish(problem: Problem) -> Problem:
+    template = _WITHOUT_FINISH.get(problem.template)
+    values = {name: value for name, value in problem.values.items() if name != "subject"}
+    return problem if template is None else template.problem(problem.subject, problem.since, **values)

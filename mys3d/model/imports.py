@@ -194,3 +194,8 @@ class TakeoverState(msgspec.Struct, frozen=True):
     has_copied_files: bool  # there may be files of MinIO that can be deleted
     has_minio_run: bool  # since the node started
     emptied_source: str = ""  # the identity of that MinIO, once some of its files may have been deleted
+
+    @property
+    def needs_records(self) -> bool:
+        """True while `import finish` is refused, because it would delete the records of these copies."""
+        return self.has_copied_files or not self.is_complete

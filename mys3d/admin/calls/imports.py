@@ -62,6 +62,7 @@ class ImportStatus(msgspec.Struct, frozen=True):
     job: ImportState | None  # None: there was no import since the last `import-finish`
     paused_buckets: list[str]  # whose lifecycle rules stay paused; empty while an import is running
     takeover: TakeoverState | None = None  # None: it is not the import of a takeover on the node that answers
+    finish_refusal: Message = verbatim("")  # why `import-finish` is refused after the job has ended; empty: it is not
 
 
 class ImportKeyCheck(msgspec.Struct, frozen=True):

@@ -34,13 +34,14 @@ from mys3d.health.import_problems import obstacle_of, paused_buckets
 from mys3d.health.reports import Reports, collect_reports
 from mys3d.health.space import needed_bytes, usable_bytes
 from mys3d.health.takeover_problems import takeover_among
-from mys3d.messages import Message
+from mys3d.messages import Message, verbatim
 from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.model.names import AccessKey, NodeId
 from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports
+from mys3d.ports.asking import statuses
 from mys3d.registry import imports, members, queries
 from mys3d.registry.transaction import Reader
 from mys3d.remote.address import Credentials, split_url
@@ -100,13 +101,28 @@ async def confirm_import(
 async def show_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ImportStatus:
     await ports.registry.barrier()
     job = imports.current(ports.registry.view())
+    refusal = await _finish_refusal(ports) if job is None or job.phase.has_ended else verbatim("")
     if job is None:
-        return ImportStatus(None, await paused_buckets(ports))
+        return ImportStatus(None, await paused_buckets(ports), finish_refusal=refusal)
     needs_reports = job.phase is Phase.PLANNED or _may_lack_its_node(job, ports)  # too costly for each poll
     reports = await collect_reports(ports, missing, scrub) if needs_reports else None
     takeover = ports.takeover().state
     own = takeover if takeover is not None and takeover.job == job.id else None
-    return ImportStatus(state_of(ports.registry.view(), job, reports), await paused_buckets(ports), own)
+    return ImportStatus(state_of(ports.registry.view(), job, reports), await paused_buckets(ports), own, refusal)
+
+
+async def _finish_refusal(ports: Ports) -> Message:
+    """Empty: no takeover needs the records of imports. Only the node that runs on the volume knows that."""
+    view, takeover = ports.registry.view(), ports.takeover().state
+    if takeover is None and queries.settings(view).has_minio_access:  # as every cluster that began with a takeover
+        answers = await statuses(ports)
+        takeover = takeover_among(answers.values())
+        silent = [each.name for each in queries.members(view) if each.id != ports.node and each.id not in answers]
+        if takeover is None and silent:
+            return Message("takeover.may-need-records", nodes=", ".join(silent))
+    if takeover is not None and takeover.needs_records:
+        return Message("takeover.needs-records", path=takeover.path)
+    return verbatim("")
 
 
 @handles(calls.ListImportFindings)
@@ -140,9 +156,9 @@ async def cancel_import(
 @handles(calls.FinishImport)
 async def finish_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ImportStatus:
     await ports.takeover().refresh()
-    takeover = takeover_among((await collect_reports(ports, missing, scrub)).answers.values())
-    if takeover is not None and (takeover.has_copied_files or not takeover.is_complete):
-        raise _refusal(Message("takeover.needs-records", path=takeover.path))
+    await ports.registry.barrier()
+    if not (refusal := await _finish_refusal(ports)).is_empty:
+        raise _refusal(refusal)
     await import_control.finish(ports)
     return await show_import(ports, missing, scrub)
 

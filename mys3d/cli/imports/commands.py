@@ -303,8 +303,8 @@ def _report(run: Run, status: ImportStatus) -> None:
     for line in ["no import was found"] if job is None else _state_lines(job, findings):
         echo(line)
     if job is None or job.phase.has_ended:
-        takeover = status.takeover
-        echo(*[with_data(takeover_line(takeover))] if takeover else next_steps(job, len(status.paused_buckets)))
+        steps = next_steps(job, len(status.paused_buckets), may_finish=status.finish_refusal.is_empty)
+        echo(*[with_data(takeover_line(status.takeover))] if status.takeover else steps)
 
 
 def _state_lines(job: ImportState, findings: Iterator[ImportFinding]) -> Iterator[str]:

@@ -51,11 +51,12 @@ def result_lines(job: ImportState, findings: Iterable[ImportFinding]) -> Iterato
     yield f"compared {counted(job.walk.versions, 'version')} with {source_words(job)}: {verdict}"
 
 
-def next_steps(job: ImportState | None, paused_count: int) -> Iterator[str]:
+def next_steps(job: ImportState | None, paused_count: int, *, may_finish: bool = True) -> Iterator[str]:
     """After an import has ended. `paused_count`: of buckets whose lifecycle rules are paused."""
     if paused_count:
         paused = f"the lifecycle rules of {counted(paused_count, 'bucket')} are paused"
-        yield with_data(f"{paused} until an import ends without differences, or until `mys3d import finish`")
+        otherwise = ", or until `mys3d import finish`" if may_finish else ""
+        yield with_data(f"{paused} until an import ends without differences{otherwise}")
     if job is None or job.phase != Phase.DONE:
         return
     if job.differences_count:
@@ -64,7 +65,8 @@ def next_steps(job: ImportState | None, paused_count: int) -> Iterator[str]:
         yield "next: if clients still write to the source, stop them and run the import again; then move them here"
     if not job.only_compares:
         yield with_data("an import turns on no trash, unlike the console for its new buckets: `mys3d trash on BUCKET`")
-    yield with_data("when you will not import from this source again: mys3d import finish")
+    if may_finish:
+        yield with_data("when you will not import from this source again: mys3d import finish")
 
 
 def takeover_line(state: TakeoverState) -> str:

@@ -166,7 +166,7 @@ def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Ite
 @click.option("--also-deleted", is_flag=True, help="Also those of objects that were deleted, replaced or lost here.")
 @plan_options
 def delete_files(data: str | None, yes: bool, dry_run: bool, as_json: bool, also_deleted: bool) -> None:
-    """Delete MinIO's files of the objects that were copied and compared. Afterwards there is no way back to MinIO.
+    """Delete MinIO's files of the objects that were copied and compared. MinIO cannot serve them afterwards.
 
     A scrub reads all copies again first.
     """

@@ -36,6 +36,7 @@ async def show(visit: Visit) -> Response:
         "imports.html",
         job=job,
         paused=status.paused_buckets,
+        finish_refusal=status.finish_refusal,
         listed=listed,
         is_continued=after > 0,
     )

@@ -2,11 +2,16 @@
 
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
 from mys3d.admin import calls
+from mys3d.admin.transfer.imports import finish_import, show_import
 from mys3d.admin.transfer.takeover import list_records
+from mys3d.config.cluster_settings import MinioAccess
+from mys3d.errors import Rejected
 from mys3d.importer.matching import fingerprint_of
+from mys3d.registry.commands import ChangeSettings
 from mys3d.registry.imported import digest
 from mys3d.s3 import version_ids
 from tests.importing import move
@@ -24,3 +29,14 @@ async def test_a_record_outlives_its_version_and_an_object_of_a_client_has_none(
     version = replace(stored.version, details=stored.details)
     assert page.versions == {"imported": [(digest(move.old.identity) + fingerprint_of(version)).hex()]}
     assert await list_records(move.ports, calls.ListImportRecords("other")) == calls.ImportRecords({}, "")
+
+
+async def test_no_migration_is_finished_while_the_node_of_a_takeover_may_be_away(make_grid: Any) -> None:
+    grid = await make_grid(2)
+    parts = grid[0].ports, grid[0].missing, grid[0].scrub
+    await grid[0].ports.registry.propose(ChangeSettings(minio_access=MinioAccess.ON))
+    assert (await show_import(*parts)).finish_refusal.is_empty
+    grid.network.partition(grid[1].ports.node)
+    assert "do not answer: n2" in str((await show_import(*parts)).finish_refusal)
+    with pytest.raises(Rejected, match="do not answer: n2"):
+        await finish_import(*parts)

@@ -51,6 +51,11 @@ def test_paused_rules_are_mentioned_however_an_import_has_ended() -> None:
     assert line.startswith("the lifecycle rules of 2 buckets are paused")
 
 
+def test_finishing_is_not_suggested_while_it_is_refused() -> None:
+    assert sum("import finish" in line for line in next_steps(job("done"), 2)) == 2
+    assert not any("import finish" in line for line in next_steps(job("done"), 2, may_finish=False))
+
+
 def test_a_finding_names_its_subject_once() -> None:
     finding = ImportFinding("included", "quota", "", recognize("The quota will be created."), "photos")
     assert import_lines._finding(finding) == "quota of photos will be created."

@@ -69,6 +69,7 @@ def test_deleting_minios_files_leaves_their_copies_whatever_comes_next(tmp_path:
         del bodies["a-b"]
         assert "plain: 4 objects to delete" in server.say("takeover", "delete-files", "--dry-run")
         assert server.run("takeover", "delete-files").returncode == 7
+        assert "needs the records" in server.run("import", "finish", "--yes").stderr
         assert files_of_minio(server.volume) == before
         assert "deleted the files of 7 objects" in server.say("takeover", "delete-files", "--also-deleted", "--yes")
         assert [each for each in server.volume.glob("*/*") if not each.parent.name.startswith(".")] == []

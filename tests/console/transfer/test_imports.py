@@ -9,6 +9,7 @@ import trio
 import mys3d.importer.work  # noqa: F401 # in a thread, virtual time would run on meanwhile
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.handlers import HANDLERS
 from mys3d.admin.transfer import imports
 from mys3d.importer.duty import Importing
 from mys3d.importer.source import Unusable
@@ -63,6 +64,15 @@ async def test_an_import_is_planned_confirmed_and_finished(root: Any, visitor: A
     assert (await root.post("finish-import")).is_question
     await root.post("finish-import", confirmed="yes")
     assert (await visitor.ask(calls.ShowImport())).job is None
+
+
+async def test_finishing_is_not_offered_while_it_is_refused(root: Any, monkeypatch: Any) -> None:
+    async def held() -> calls.ImportStatus:
+        return calls.ImportStatus(None, ["logs"], finish_refusal=Message("takeover.needs-records", path="/data"))
+
+    monkeypatch.setitem(HANDLERS, calls.ShowImport, held)
+    page = await root.get("imports")
+    assert ("finish-import" in page.html, "The takeover of /data needs the records" in page.text) == (False, True)
 
 
 @pytest.mark.slow
