@@ -6,7 +6,7 @@ overwritten. Any number of controllers and Jobs may do this at once.
 
 import base64
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -69,13 +69,11 @@ class Declaring:
         present = {each: self._secret(each.name) for each in present}  # someone may have created one meanwhile
         foreign = [each.name for each, secret in present.items() if secret is not None and not self._is_own(secret)]
         for each in present:
-            if each.name not in foreign and each.access_key in report.secrets:
+            # Unless the file is applied, the key that it names may be disabled, or lack the limits that it declares.
+            is_meant = report.outcome is Outcome.APPLIED or _has_key(present[each], each.access_key)
+            if each.name not in foreign and each.access_key in report.secrets and is_meant:
                 present[each] = self._write(each, report)
-        if foreign:
-            why = f"these Secrets were not made for this store, so choose other names for them: {', '.join(foreign)}"
-            outcome = Outcome.INCOMPLETE if report.outcome is Outcome.APPLIED else report.outcome
-            report = Report(outcome, "; ".join(filter(None, (report.details, why))))
-        self._report = Report(report.outcome, report.details)
+        self._report = _summary(report, self._declaration.applications, foreign)
         self._inputs = None if report.outcome is Outcome.WAITING else (self._ready, variables, _contents(present))
 
     def _secret(self, name: str) -> Any:
@@ -109,6 +107,24 @@ class Declaring:
             "data": {name: base64.b64encode(value.encode()).decode() for name, value in values.items()},
         }
         return self._request("PATCH", applied(f"{self._secrets_path}/{application.name}", "mys3d", force=True), secret)
+
+
+def _has_key(secret: Any, access_key: str) -> bool:
+    data = (secret or {}).get("data") or {}
+    return base64.b64decode(data.get("AWS_ACCESS_KEY_ID", "")) == access_key.encode()
+
+
+def _summary(report: Report, applications: Sequence[Application], foreign: Sequence[str]) -> Report:
+    """The report of a node without its secrets, and with the reasons for the Secrets that were not written."""
+    is_applied, reasons = report.outcome is Outcome.APPLIED, []
+    if foreign:
+        reasons.append(
+            f"these Secrets were not made for this store, so choose other names for them: {', '.join(foreign)}"
+        )
+    if is_applied and (keyless := [each.name for each in applications if each.access_key not in report.secrets]):
+        reasons.append(f"the keys of these Secrets were deleted, or belong to other users: {', '.join(keyless)}")
+    outcome = Outcome.INCOMPLETE if is_applied and reasons else report.outcome
+    return Report(outcome, "; ".join(filter(None, (report.details, *reasons))))
 
 
 def _contents(secrets: Mapping[Application, Any]) -> list[object]:

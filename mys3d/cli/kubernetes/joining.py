@@ -99,7 +99,8 @@ class Joining:
         data = None if marker is None else marker.get("data") or {}
         if data is not None and "founder" not in data and not any(pod.is_running for pod in pods.values()):
             taken = f"the ConfigMap {marker_name(self._name)} belongs to something else"
-            return f"no cluster is founded, because {taken}. Install a new release with `nameOverride`"
+            advice = "If this release has no data yet, reinstall it with `nameOverride`"
+            return f"no cluster is founded, because {taken}. {advice}"
         founder = None if data is None else data.get("founder", "")
         seen = (founder, nodes.replicas, [pod.resource_version for pod in pods.values()])
         if seen != self._seen or self._clock() >= self._due_at:  # a pod may wait for days, and an exec is not cheap

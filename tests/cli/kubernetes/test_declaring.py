@@ -72,3 +72,28 @@ def test_a_secret_of_someone_else_is_left_alone():
     release.created_meanwhile = {"app-s3": foreign}
     assert release.reconcile().startswith("the declared file is applied, but not all Secrets were written: these")
     assert release.secrets["app-s3"] is foreign
+
+
+def test_a_file_that_is_not_applied_gives_no_application_another_key():
+    release, later = (
+        Release(),
+        {"metadata": {"labels": {"mys3d/store": "store"}}, "data": {"AWS_ACCESS_KEY_ID": "SzI="}},
+    )
+    release.give(b"one")
+    release.report = Report(Outcome.FAILED, "ignored", "here", {"app": "its-secret"})
+    assert (release.reconcile(), "app-s3" in release.secrets) == ("the declared file was not applied: ignored", False)
+    release.secrets["app-s3"] = later
+    release.reconcile()
+    assert release.secrets["app-s3"] is later
+    release.secrets["app-s3"] = later | {"data": {"AWS_ACCESS_KEY_ID": b64encode(b"app").decode()}}
+    release.reconcile()
+    assert release.secrets["app-s3"]["data"]["AWS_SECRET_ACCESS_KEY"] == b64encode(b"its-secret").decode()
+
+
+def test_an_application_whose_key_is_missing_is_named():
+    release = Release()
+    release.give(b"one")
+    release.report = Report(Outcome.APPLIED)
+    assert release.reconcile().endswith(
+        "not all Secrets were written: the keys of these Secrets were deleted, or belong to other users: app-s3"
+    )
