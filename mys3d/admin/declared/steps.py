@@ -300,7 +300,7 @@ class Planner:
         if key is not None and (key.is_root or key.user != user_id):
             name = "root" if key.is_root else queries.called(reader, UserId(key.user))
             raise _refused(Message("declared.key-of-another", access_key=wanted.name, user=name))
-        secret, former = self.digest(wanted.name, wanted.user.lower(), wanted.secret), step.before
+        secret, former = self.digest(wanted.name.lower(), wanted.secret), step.before
         known = () if former is None else former.secrets
         request = calls.CreateKey(
             wanted.user, wanted.buckets, wanted.only, access_key=wanted.name, secret_key=wanted.secret
@@ -314,6 +314,11 @@ class Planner:
             self._change_key(step, wanted, key, policy_of_key(request), secret)
         elif self._may_create(reader, step, wanted, is_changed=bool(known) and known[0] != secret):
             step.changes.append(key_command(self._ports, self._vault, request, user_id)[0])
+            # A user's own key gets another name when the case of the user's name changes.
+            own = declared.record(reader, Subject("keys", queries.called(reader, user_id)))
+            earlier = (*known[1:], *(own.secrets if own is not None and own.subject != step.subject else ()))
+            if wanted.secret and secret in earlier:
+                step.risks.append((Risk.SECRET, ""))
         else:
             return
         secrets = tuple(dict.fromkeys((secret, *known)))[: limits.declared_secrets_max]

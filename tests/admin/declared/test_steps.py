@@ -95,6 +95,21 @@ async def test_another_case_of_the_users_name_is_no_new_secret(node: Node) -> No
     assert done.outcome == "applied" and secret(node, "K") not in (None, "a-secret")
 
 
+async def test_another_case_of_the_users_name_asks_before_its_own_key_gets_a_leaked_secret(node: Node) -> None:
+    await revise(node, 1, APP)
+    await users.rotate_secrets(*node, calls.RotateSecrets(("app",)))
+    assert (await revise(node, 2, {"users": {"App": APP["users"]["app"]}})).unacknowledged == ["2 secret keys.App"]
+
+
+@pytest.mark.parametrize("user", ["app", "bob"])
+async def test_a_deleted_key_asks_before_it_returns_to_an_earlier_secret(node: Node, user: str) -> None:
+    await revise(node, 1, key())
+    await revise(node, 2, key(secret="second-secret"))
+    await users.delete_key(node[0], calls.DeleteKey("K"))
+    done = await revise(node, 3, {"users": {"app": {}, user: key()["users"]["app"]}})
+    assert done.unacknowledged == ["3 enable keys.K", "3 secret keys.K"]
+
+
 async def test_a_key_is_enabled_once_by_a_revision_that_was_interrupted(node: Node) -> None:
     line, ports = "2 enable keys.app", node[0]
     await revise(node, 1, APP)
