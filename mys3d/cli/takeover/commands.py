@@ -111,16 +111,17 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
     # Once the files are deleted, `import finish` may have dropped the records of what was deleted here.
-    may_have_forgotten = record.deletion is Deletion.ENDED
-    retries = bool(record.accepted_job or record.keeps_deleted) and not may_have_forgotten
-    if not (found or ignore or retries) and record.stage is Stage.COMPLETE:
-        echo_result({"changes": []}, as_json, "MinIO has no changes that this node has not seen")
+    may_bring_back = record.deletion is not Deletion.NONE and not ignore
+    if not (found or ignore or record.accepted_job or record.keeps_deleted) and record.stage is Stage.COMPLETE:
+        echo_result(
+            {"changes": [], "may_bring_back": False}, as_json, "MinIO has no changes that this node has not seen"
+        )
         return
     lines = ["changed in MinIO:", *change_lines(found)] if found else ["no further changes were found"]
     lines += _effects(contents.totals.left_out_keys, ignore=ignore, keeps_deleted=keeps_deleted)
-    if may_have_forgotten and not ignore:
+    if may_bring_back:
         lines.append("after `import finish`, users, settings and objects that were deleted only here COME BACK")
-    echo_result({"changes": list(map(str, found))}, as_json, *lines)
+    echo_result({"changes": list(map(str, found)), "may_bring_back": may_bring_back}, as_json, *lines)
     if dry_run:
         return
     confirm("Leave these changes out?" if ignore else "Import these changes?", yes)

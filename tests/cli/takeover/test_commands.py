@@ -215,13 +215,15 @@ def test_a_repeated_init_script_is_no_change_and_an_accepted_conflict_can_be_fix
         assert bodies_in(s3, "edited") == {"in/new": b"new"}
 
 
-def test_after_the_records_are_gone_an_update_retries_nothing_and_warns_of_what_comes_back(tmp_path: Path) -> None:
+def test_after_the_files_are_deleted_every_update_warns_of_what_comes_back(tmp_path: Path) -> None:
     server = Server(unpack_sample(tmp_path))
-    with server.serving():
-        pass
-    server.say("takeover", "update", "--ignore", "--yes")
     with server.serving():
         server.say("takeover", "delete-files", "--yes")
     assert "no changes" in server.say("takeover", "update", "--yes")
     (server.volume / "new").mkdir()
-    assert "COME BACK" in server.say("takeover", "update", "--dry-run")
+    assert "COME BACK" in server.say("takeover", "update", "--yes")
+    server.say("takeover", "update", "--ignore", "--yes")
+    assert json.loads(server.say("takeover", "update", "--dry-run", "--json")) == {
+        "changes": [],
+        "may_bring_back": True,
+    }
