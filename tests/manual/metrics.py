@@ -26,8 +26,8 @@ this job one target, such as a load balancer; with several, sums count everythin
 answer, or runs a release before 0.14, has no series. The label `api` has MinIO's names, such as `putobjectpart`. The
 busiest buckets are `topk(5, sum by (bucket) (rate(minio_bucket_requests_total[5m])))`.
 
-The console shows the sums under a bucket's *Settings*, and `mys3d admin bucket-traffic` prints them. Both need the
-permission `mys3d:BucketTraffic` for `*`.
+The console shows the sums under a bucket's *Settings*, and `mys3d admin bucket-traffic --bucket NAME` prints them.
+Both need the permission `mys3d:BucketTraffic` for `*`.
 
 The counters are in memory, and start at zero with their node. They include its worker processes, of which a killed
 one loses its last {limits.gateway_tick_seconds:g} seconds. A node counts up to {limits.bucket_counters_max:,} pairs

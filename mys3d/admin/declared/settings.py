@@ -12,6 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d.admin.buckets.settings import STORED
+from mys3d.admin.declared.rules import shown_cors, shown_events, shown_lifecycle
 from mys3d.admin.declared.state import Bucket as Declared
 from mys3d.messages.units import counted, size
 from mys3d.model.buckets import Bucket, Versioning
@@ -163,10 +164,6 @@ def _shown_encryption(rule: DefaultEncryption) -> str:
     return " ".join(filter(None, (rule.method, rule.key_id))) or "a rule without a default"
 
 
-def _shown_rules(document: Any) -> str:
-    return f"{counted(len(document.rules), 'rule')} ({', '.join(rule.id for rule in document.rules)})"
-
-
 SETTINGS: Final[Mapping[str, Setting]] = {
     "versioning": Setting(
         "versioning",
@@ -194,9 +191,9 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     ),
     "tags": _stored("tagging", lambda tags: ", ".join(f"{key}={value}" for key, value in tags)),
     "snapshots": Setting(SCHEDULE.kind, _schedule, _put_schedule, str),
-    "events": replace(_stored("notification", _shown_rules), current=_events),
-    "lifecycle": _stored("lifecycle", _shown_rules),
-    "cors": _stored("cors", lambda rules: f"rules for {', '.join(each for rule in rules for each in rule.origins)}"),
+    "events": replace(_stored("notification", shown_events), current=_events),
+    "lifecycle": _stored("lifecycle", shown_lifecycle),
+    "cors": _stored("cors", shown_cors),
     "website": _stored("website", lambda site: f"index {site.index.suffix}" if site.index else "a redirect"),
     "policy": Setting("policy", _access, _put_access, str),
 }

@@ -175,6 +175,8 @@ class Planner:
             return
         label = "public" if name == "policy" and thing.public is not None else name
         if risks.weakens_lock(name, bucket, here, wanted):
+            if declares and name == "versioning":
+                raise _refused(Message("declared.lock-needs-versions"))
             if declares:
                 words = described(name, here, wanted)
                 raise _refused(Message("declared.weakens-lock", here=words[0], wanted=words[1]))
@@ -208,7 +210,8 @@ class Planner:
         if found(reader, wanted) is None:
             step.added.append(title_of(wanted))
         else:
-            step.changed += differences(reader, self._vault, wanted)
+            for each in differences(reader, self._vault, wanted):
+                step.note(each.field, each.here, "that of the file")
         if step.added or step.changed:
             target = target_of(self._ports, self._vault, wanted.request)
             step.changes.append(PutTarget(target, self._vault.generation, replaces=True))

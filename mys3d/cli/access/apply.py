@@ -80,7 +80,8 @@ def _save_secrets(declared: DeclaredFile, folder: Path, result: calls.ApplyResul
 
 def lines_of(result: calls.ApplyResult, *, dry_run: bool) -> list[str]:
     if result.outcome is DeclaredOutcome.IGNORED:
-        return [f"ignored: the cluster is managed by revision {result.revision}, and this file is older"]
+        why = "this file is older or lacks managed = true"
+        return [f"ignored: the cluster is managed by revision {result.revision}, and {why}"]
     would = dry_run or result.outcome is DeclaredOutcome.REFUSED
     lines = [f"{'would add' if would else 'added'} {thing}" for thing in result.added]
     verb = "would change" if would else "changed"

@@ -104,5 +104,6 @@ async def test_a_risky_change_needs_its_acknowledgement(node: Node, before: Any,
 async def test_no_acknowledgement_weakens_a_lock(node: Node, weaker: Any) -> None:
     await agreed(node, 1, bucket(object_lock=lock("COMPLIANCE", 10), snapshots={"daily": 7, "lock": {"daily": "3d"}}))
     before, done = rows(node), await revise(node, 2, bucket(**weaker))
-    assert "never weakens a lock" in str(done.faults[0].message) and done.unacknowledged == []
+    expected = "keeps versions" if "versioning" in weaker else "never weakens a lock"
+    assert expected in str(done.faults[0].message) and done.unacknowledged == []
     assert rows(node) == before

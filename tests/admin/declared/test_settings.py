@@ -17,7 +17,7 @@ async def test_without_the_switch_only_a_new_bucket_gets_its_settings(node: Node
     assert done.added == ["target hook", "bucket new"]
     assert settings_of(node) == read_state(document).things[1].settings | {"versioning": True}
     assert [(each.field, each.here, each.declared) for each in done.differences] == [
-        ("cors", "none", "rules for https://a.example"),
+        ("cors", "none", "[GET PUT from https://a.example, headers *, exposes ETag, cached for 60 seconds]"),
         ("trash_days", "0", "3"),
     ]
     before = settings_of(node)
@@ -35,3 +35,11 @@ async def test_every_setting_is_set_and_removed_and_a_lock_stays(node: Node) -> 
     assert list(settings_of(node)) == [each.field for each in done.differences] == ["versioning", "object_lock"]
     assert targets.target(node[0].registry.view(), "hook") is not None
     assert invariants.violations(node[0].registry.view()) == []
+
+
+async def test_a_changed_target_is_reported_without_its_address(node: Node) -> None:
+    await revise(node, 1, {"targets": HOOK})
+    done = await revise(node, 2, {"targets": {"hook": HOOK["hook"] | {"address": "http://127.0.0.1:2/?token=a"}}})
+    assert [(each.field, each.here, each.declared) for each in done.changed] == [
+        ("address", "another one", "that of the file")
+    ]

@@ -108,7 +108,7 @@ def test_an_empty_file_is_said_to_be_empty(mys3d: Any, answer: dict[str, Any], t
     [
         ("applied", 0, "revision 7 is applied"),
         ("unchanged", 0, "revision 7 was applied before, so nothing is changed"),
-        ("ignored", 0, "ignored: the cluster is managed by revision 7, and this file is older"),
+        ("ignored", 0, "ignored: the cluster is managed by revision 7, and this file is older or lacks managed = true"),
         ("refused", Exit.CONFIG, 'needs: acknowledge = ["7 disable users.ann"]'),
     ],
 )
