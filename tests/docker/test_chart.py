@@ -27,7 +27,7 @@ EVERYTHING: dict[str, Any] = {
     "environment": {"MYS3D_BUCKET": "demo", "MYS3D_GUESS_TYPES": False},
     "storage": {"size": "2Ti", "class": "fast"},
     "ingress": {"enabled": True, "host": "s3.example.org", "className": "a", "tlsSecret": "public"},
-    "podMonitor": {"enabled": True, "labels": {"release": "watch"}},
+    "podMonitor": {"enabled": True, "labels": {"release": "watch"}, "tlsConfig": {"serverName": "s3.example.org"}},
     "declared": {"users": {"app": {}}},
     "applicationSecrets": [{"name": "app-s3", "accessKey": "app"}],
     "nodeSelector": {"disk": "ssd"},
@@ -210,6 +210,7 @@ def test_the_zone_is_that_of_the_kubernetes_node_even_if_the_machine_has_another
         ({"extraEnv": [{"name": "A", "value": 5}]}, "want string"),
         ({"ingress": {"enabled": True}}, "ingress.host has to name"),
         ({"podMonitor": {"enabled": True}}, "needs metricsTokenSecret"),
+        (EVERYTHING | {"podMonitor": {"enabled": True}, "environment": {"MYS3D_ADMIN_TLS": True}}, "needs tlsConfig"),
         ({"applicationSecrets": [{"name": "a", "accessKey": "a"}]}, "`declared`, which is empty"),
         ({"declaredSecrets": {"A": {"name": "a"}}}, "missing property 'key'"),
         ({"image": {"tag": "0.1.0"}}, "needs an image of its own release"),
@@ -281,5 +282,6 @@ def test_the_api_server_and_the_definition_of_the_prometheus_operator_accept_all
     monitor, (rule,) = found["PodMonitor", "store"], found["Ingress", "store"]["spec"]["rules"]
     assert monitor["spec"]["selector"] == pods()["selector"]
     assert monitor["metadata"]["labels"]["release"] == "watch"
+    assert monitor["spec"]["podMetricsEndpoints"][0]["scheme"] == "https"
     assert rule["http"]["paths"][0]["backend"]["service"] == {"name": "store", "port": {"name": "s3"}}
     assert variables(**EVERYTHING)["MYS3D_ENDPOINT"] == f"https://{rule['host']}"

@@ -111,6 +111,8 @@ def test_an_application_installs_and_changes_its_store_with_rights_in_one_namesp
         assert "logs" in release.mys3d("bucket", "list")
         assert [works(release, "cron", f"the-{which}-secret") for which in ("first", "second")] == [False, True]
         assert release.secret("cron-keys")["AWS_SECRET_ACCESS_KEY"] == "the-second-secret"
+        release.plane.kubectl("delete", "secret", "shop-keys")
+        release.until(lambda: release.secret("shop-keys") == variables, "a lost Secret is written again")
 
         controller = release.plane.kubectl("get", "deployment/shop-s3-rollout", "--output=jsonpath={.spec}").stdout
         assert "buckets.logs.versoning" in run("upgrade", declared(3, logs={"versoning": True}), check=False)
@@ -119,8 +121,7 @@ def test_an_application_installs_and_changes_its_store_with_rights_in_one_namesp
 
         release.plane.helm("rollback", "shop", "1", "--kube-as-user=tenant")
         release.until(lambda: "this file is older" in release.published("declared"), "a rollback is reported")
-        release.plane.kubectl("delete", "secret", "shop-keys")
-        release.until(lambda: release.secret("shop-keys") == variables, "a lost Secret is written again")
+        assert release.secret("shop-keys") == variables
         assert "logs" in release.mys3d("bucket", "list")
         assert release.uids() == pods
 

@@ -64,7 +64,8 @@ ingress:
 # For the Prometheus Operator. Needs metricsTokenSecret.
 podMonitor:
   enabled: false
-  labels: {}    # by which your Prometheus selects PodMonitors
+  labels: {}       # by which your Prometheus selects PodMonitors
+  tlsConfig: {}    # as in a PodMonitor, if the admin port uses HTTPS
 
 # Without limits.memory, the limit is twice the request, and at least 1Gi. It bounds the number of gateway processes.
 resources:

@@ -39,7 +39,8 @@ def read(declaration: Declaration, variables: Mapping[str, str]) -> DeclaredFile
         declared = replace(read_declared(path, variables), name=_NAME)
     problems = [Problem(each.where.replace(str(path), _NAME), each.message) for each in declared.problems]
     things = () if problems else declared.state.things
-    problems += [declared.problem_of(fault) for thing in things for fault in lack_of(thing)]
+    lacking = [declared.problem_of(fault) for thing in things for fault in lack_of(thing)]
+    problems += [replace(each, message=f"{each.message}: name its Secret in declaredSecrets") for each in lacking]
     keys, names = {each.name for each in things if isinstance(each, Key)}, set()
     for each in () if problems else declaration.applications:
         if each.access_key not in keys or each.name in names:

@@ -19,7 +19,7 @@ APPLICATIONS = tuple(Application(f"s3-{key.lower()}", key) for key in ("app", "J
     [
         ({"buckets": {"logs": {"versoning": True}}}, (), "\ndeclared: buckets.logs.versoning: "),
         ({"users": 5}, APPLICATIONS, "\ndeclared: users: "),
-        ({"users": {"app": {"secret_env": "OTHER"}}}, (), "OTHER"),
+        ({"users": {"app": {"secret_env": "OTHER"}}}, (), "OTHER is not set: name its Secret in declaredSecrets"),
         ({"users": {"app": {}}}, [Application("a", "ROOTKEY")], "a names ROOTKEY, which is no declared key"),
         ({"users": {"app": {}}}, [Application("a", "app")] * 2, "a is named twice"),
         ({"buckets": {f"bucket{number}": {} for number in range(9000)}}, (), "at most"),

@@ -1,6 +1,10 @@
 {{- $monitor := .Values.podMonitor | default dict -}}
 {{- if $monitor.enabled -}}
 {{- $token := required "podMonitor needs metricsTokenSecret, the name of a Secret with the key token" .Values.metricsTokenSecret -}}
+{{- $isTls := has (dig "MYS3D_ADMIN_TLS" "" (.Values.environment | default dict) | toString | lower) (list "1" "true" "yes" "on") -}}
+{{- if and $isTls (not $monitor.tlsConfig) -}}
+{{- fail "with MYS3D_ADMIN_TLS, podMonitor needs tlsConfig, so that Prometheus uses HTTPS and can check the certificate" -}}
+{{- end -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -11,6 +15,10 @@ spec:
     matchLabels: {{ include "mys3d.labels" . }}
   podMetricsEndpoints:
     - port: admin
+      {{- with $monitor.tlsConfig }}
+      scheme: https
+      tlsConfig: {{ toJson . }}
+      {{- end }}
       authorization:
         credentials: {name: {{ quote $token }}, key: token}
       relabelings:
