@@ -38,6 +38,7 @@ from mys3d.messages import Message, verbatim
 from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
 from mys3d.model.imports import Import, Options, Phase
+from mys3d.model.members import MemberState
 from mys3d.model.names import AccessKey, NodeId
 from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports
@@ -114,11 +115,12 @@ async def show_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Imp
 async def _finish_refusal(ports: Ports) -> Message:
     """Empty: no takeover needs the records of imports. Only the node that runs on the volume knows that."""
     view, takeover = ports.registry.view(), ports.takeover().state
-    if takeover is None and queries.settings(view).has_minio_access:  # as every cluster that began with a takeover
+    if takeover is None:
         answers = await statuses(ports)
         takeover = takeover_among(answers.values())
-        silent = [each.name for each in queries.members(view) if each.id != ports.node and each.id not in answers]
-        if takeover is None and silent:
+        others = [each for each in queries.members(view) if each.id != ports.node and each.id not in answers]
+        silent = [each.name for each in others if each.state is not MemberState.LEAVING]
+        if takeover is None and silent and queries.settings(view).has_minio_access:  # a takeover turns that on
             return Message("takeover.may-need-records", nodes=", ".join(silent))
     if takeover is not None and takeover.needs_records:
         return Message("takeover.needs-records", path=takeover.path)

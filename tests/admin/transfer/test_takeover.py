@@ -1,5 +1,7 @@
 """The records that an import keeps of its versions. tests/cli/takeover has the other calls, on a real node."""
 
+import dataclasses
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -11,9 +13,12 @@ from mys3d.admin.transfer.takeover import list_records
 from mys3d.config.cluster_settings import MinioAccess
 from mys3d.errors import Rejected
 from mys3d.importer.matching import fingerprint_of
-from mys3d.registry.commands import ChangeSettings
+from mys3d.model.members import MemberState
+from mys3d.ports.takeover import NoTakenVolume
+from mys3d.registry.commands import ChangeSettings, UpdateMember
 from mys3d.registry.imported import digest
 from mys3d.s3 import version_ids
+from tests.health.test_takeover_problems import STATE
 from tests.importing import move
 
 __all__ = ["move"]
@@ -40,3 +45,19 @@ async def test_no_migration_is_finished_while_the_node_of_a_takeover_may_be_away
     assert "do not answer: n2" in str((await show_import(*parts)).finish_refusal)
     with pytest.raises(Rejected, match="do not answer: n2"):
         await finish_import(*parts)
+
+
+async def test_the_takeover_of_another_node_counts_whatever_the_settings_are(make_grid: Any, monkeypatch: Any) -> None:
+    grid = await make_grid(2)
+    monkeypatch.setattr(NoTakenVolume, "state", STATE)
+    ports = dataclasses.replace(grid[0].ports, takeover=lambda: SimpleNamespace(state=None))
+    assert "needs the records" in str((await show_import(ports, grid[0].missing, grid[0].scrub)).finish_refusal)
+
+
+async def test_a_removed_node_keeps_no_migration_open(make_grid: Any) -> None:
+    grid = await make_grid(4)
+    ports = grid[0].ports
+    await ports.registry.propose(ChangeSettings(minio_access=MinioAccess.ON))
+    grid.network.partition(grid[3].ports.node)
+    await ports.registry.propose(UpdateMember(grid[3].ports.node, state=MemberState.LEAVING))
+    assert (await show_import(ports, grid[0].missing, grid[0].scrub)).finish_refusal.is_empty
