@@ -13,11 +13,12 @@ from mys3d.admin.declared.values import PUBLIC
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
 from mys3d.errors import Unavailable
-from mys3d.model.access import Rights
+from mys3d.model.access import ReadyMade, Rights
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.model.snapshot_schedules import SnapshotSchedule
 from mys3d.policy.minio import is_same_text
+from mys3d.policy.ready_made import origin_of, title_of
 from mys3d.registry import queries, targets
 from mys3d.registry.documents import POLICY
 from mys3d.registry.rights import READY_MADE, of_group, of_user
@@ -71,9 +72,18 @@ def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str,
             if thing.secret:
                 is_same = vault.open(stored_key.access_key, stored_key.sealed_secret) == thing.secret
                 yield "secret", "the same" if is_same else "another one", "the same"
+            if thing.only or thing.buckets:
+                yield "limits", _limits_of(stored_key.policy, thing), "those of the file"
         case Target():
             for name, is_same in _of_target(reader, vault, thing).items():
                 yield name, "the same" if is_same else "another one", "the same"
+
+
+def _limits_of(policy: str, thing: Key) -> str:
+    only, buckets = (origin_of(policy) if policy else None) or (None, ())
+    if (only, set(buckets)) == (thing.only or ReadyMade.ADMINISTRATOR, set(thing.buckets)):
+        return "those of the file"
+    return title_of(policy) if policy else "none"
 
 
 def _of_target(reader: Reader, vault: Vault, thing: Target) -> dict[str, bool]:

@@ -53,19 +53,18 @@ def _is_weaker(here: ScheduleSettings, wanted: ScheduleSettings | None) -> bool:
     return here.strengthened_by(wanted or ScheduleSettings()) != wanted
 
 
-def of_setting(setting: str, bucket: Bucket, here: Any, wanted: Any) -> Risk | None:
+def of_setting(setting: str, bucket: Bucket, here: Any, wanted: Any) -> list[Risk]:
     """For values that differ."""
-    if setting == "policy":
-        return Risk.OPEN if _opens(here, wanted) else None
-    if setting == "object_lock":
-        return Risk.COMPLIANCE if wanted.mode is Mode.COMPLIANCE else None
-    if isinstance(wanted, ScheduleSettings) and wanted.locks != (here or ScheduleSettings()).locks:
-        return Risk.COMPLIANCE  # they are longer, since `weakens_lock` has refused shorter ones
-    if setting == "tags":  # policies can ask for them
-        return Risk.WIDEN if bucket.has_abac else None
-    if _expires(setting, here, wanted):
-        return Risk.EXPIRE
-    return Risk.LIFT if _lifts(here, wanted) else None
+    # Other locks of snapshots are longer ones, since `weakens_lock` has refused shorter ones.
+    locks_snapshots = isinstance(wanted, ScheduleSettings) and wanted.locks != (here or ScheduleSettings()).locks
+    applies = {
+        Risk.OPEN: setting == "policy" and _opens(here, wanted),
+        Risk.COMPLIANCE: locks_snapshots or (setting == "object_lock" and wanted.mode is Mode.COMPLIANCE),
+        Risk.WIDEN: setting == "tags" and bucket.has_abac,  # policies can ask for them
+        Risk.EXPIRE: _expires(setting, here, wanted),
+        Risk.LIFT: _lifts(here, wanted),
+    }
+    return [risk for risk, is_present in applies.items() if is_present]
 
 
 def _expires(setting: str, here: Any, wanted: Any) -> bool:

@@ -89,6 +89,7 @@ class Planner:
         self._ports, self._vault, self._state, self._owner, self._digest_key = ports, vault, state, owner, digest_key
         self.things: Final = {subject_of(each): each for each in state.things}
         self._settings: Final = {each.name: wanted_of(each) for each in state.things if isinstance(each, Bucket)}
+        self._given: dict[bytes, set[str]] | None = None  # the keys that earlier revisions gave a secret, by its digest
 
     def digest(self, *facts: object) -> bytes:
         """It reveals nothing about a secret to those who lack the cluster's keys."""
@@ -188,10 +189,10 @@ class Planner:
         _expect(reader, step, Item(setting.item, bucket=bucket.id))
         step.changes.append(setting.change(reader, bucket, wanted))
         step.note(label, *described(name, here, wanted))
-        risk = risks.of_setting(name, bucket, here, wanted)
         is_new = whole is not None and whole.created_in == self._state.revision
-        if risk is not None and not (is_new and risk is Risk.EXPIRE):
-            step.risks.append((risk, _named(wanted)))
+        for risk in risks.of_setting(name, bucket, here, wanted):
+            if not (is_new and risk is Risk.EXPIRE):
+                step.risks.append((risk, _named(wanted)))
 
     def _policy(self, reader: Reader, step: Step, wanted: Policy) -> None:
         stored = queries.policy(reader, wanted.name)
@@ -314,13 +315,10 @@ class Planner:
             step.deleted.append(title_of(wanted))
             return
         if key is not None:
-            self._change_key(step, wanted, key, policy_of_key(request), secret)
+            self._change_key(reader, step, wanted, key, policy_of_key(request))
         elif self._may_create(reader, step, wanted, is_changed=bool(known) and known[0] != secret):
             step.changes.append(key_command(self._ports, self._vault, request, user_id)[0])
-            # A user's own key gets another name when the case of the user's name changes.
-            own = declared.record(reader, Subject("keys", queries.called(reader, user_id)))
-            earlier = (*known[1:], *(own.secrets if own is not None and own.subject != step.subject else ()))
-            if wanted.secret and secret in earlier:
+            if wanted.secret and (secret in known[1:] or self._was_given_in_other_case(reader, wanted, secret)):
                 step.risks.append((Risk.SECRET, ""))
         else:
             return
@@ -330,8 +328,17 @@ class Planner:
             step, identity=user_id, secrets=secrets, has_limits=has_limits, is_removed=False, is_disabled=False
         )
 
-    def _change_key(self, step: Step, wanted: Key, key: Credential, policy: str, secret: bytes) -> None:
-        former = _same(step.before, key.user)
+    def _was_given_in_other_case(self, reader: Reader, wanted: Key, secret: bytes) -> bool:
+        """A user's own key gets another name when the case of the user's name changes. The digests ignore the case."""
+        if self._given is None:
+            self._given = {}
+            for record in declared.records(reader):
+                for each in record.secrets:
+                    self._given.setdefault(each, set()).add(record.subject.name)
+        return bool(self._given.get(secret, set()) - {wanted.name})
+
+    def _change_key(self, reader: Reader, step: Step, wanted: Key, key: Credential, policy: str) -> None:
+        secret, former = self.digest(wanted.name.lower(), wanted.secret), _same(step.before, key.user)
         known = () if former is None else former.secrets
         if wanted.secret and self._vault.open(key.access_key, key.sealed_secret) != wanted.secret:
             is_rotated_by_hand = known[:1] == (secret,)
@@ -339,7 +346,8 @@ class Planner:
             if not is_rotated_by_hand:
                 sealed = self._vault.seal(key.access_key, wanted.secret, self._ports.entropy.token(NONCE_BYTES))
                 step.changes.append(ReplaceSecrets(self._vault.generation, (Replacement(key.access_key, b"", sealed),)))
-                if not known or secret in known:  # it may have been replaced because it had leaked
+                # An earlier secret may have been replaced because it had leaked.
+                if not known or secret in known or self._was_given_in_other_case(reader, wanted, secret):
                     step.risks.append((Risk.SECRET, ""))
         elif not wanted.secret and known[:1] not in ((), (secret,)):  # a new one would lock its clients out
             step.note("secret", "the one that was given", "a generated one", is_kept=True)

@@ -317,3 +317,13 @@ async def test_a_declared_schedule_has_locks_and_an_alarm(node: Node) -> None:
     assert not (await apply(node, document(lock={"daily": "336h"}, alarm=65))).differences
     (difference,) = to_plain((await apply(node, document())).differences)
     assert difference["here"] == "7 daily locked for 14d, with an alarm at 65 %"
+
+
+async def test_limits_that_an_existing_key_lacks_are_reported(node: Node) -> None:
+    def keys(**limits):
+        return {"users": {"app": {"keys": {"K": {"secret": "a-secret-1", **limits}}}}}
+
+    await apply(node, keys(only="read-write"))
+    assert (await apply(node, keys(only="read-write"))).differences == []
+    (found,) = (await apply(node, keys(only="read-only"))).differences
+    assert (found.thing, found.field, found.declared) == ("K", "limits", "those of the file")

@@ -107,3 +107,9 @@ async def test_no_acknowledgement_weakens_a_lock(node: Node, weaker: Any) -> Non
     expected = "keeps versions" if "versioning" in weaker else "never weakens a lock"
     assert expected in str(done.faults[0].message) and done.unacknowledged == []
     assert rows(node) == before
+
+
+async def test_locks_for_fewer_snapshots_need_both_acknowledgements(node: Node) -> None:
+    await agreed(node, 1, bucket(snapshots={"daily": 30, "weekly": 12}))
+    lines = (await revise(node, 2, locked_snapshots(1, "1d"))).unacknowledged
+    assert sorted(line.split()[1] for line in lines) == ["compliance", "expire"]

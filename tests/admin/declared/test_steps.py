@@ -120,3 +120,12 @@ async def test_a_key_is_enabled_once_by_a_revision_that_was_interrupted(node: No
     await users.delete_key(ports, calls.DeleteKey("app"))
     for revision in (2, 3):
         assert (await revise(node, revision, APP, line)).deleted == ["key app"] and secret(node) is None
+
+
+@pytest.mark.parametrize("name", ["app", "APP"])
+async def test_a_leaked_secret_does_not_return_unasked_under_any_case_of_the_name(node: Node, name: str) -> None:
+    await agreed(node, 1, {"users": {"app": {"secret": "first-secret"}}})
+    await agreed(node, 2, {"users": {"App": {"secret": "leaked-secret"}}})
+    await users.rotate_secrets(*node, calls.RotateSecrets(("App",)))
+    done = await revise(node, 3, {"users": {name: {"secret": "leaked-secret"}}})
+    assert f"3 secret keys.{name}" in done.unacknowledged
