@@ -211,6 +211,10 @@ def test_the_zone_is_that_of_the_kubernetes_node_even_if_the_machine_has_another
         ({"ingress": {"enabled": True}}, "ingress.host has to name"),
         ({"podMonitor": {"enabled": True}}, "needs metricsTokenSecret"),
         (EVERYTHING | {"podMonitor": {"enabled": True}, "environment": {"MYS3D_ADMIN_TLS": True}}, "needs tlsConfig"),
+        (
+            EVERYTHING | {"podMonitor": {"enabled": True}, "extraEnv": [{"name": "MYS3D_ADMIN_TLS", "value": "1"}]},
+            "needs tlsConfig",
+        ),
         ({"applicationSecrets": [{"name": "a", "accessKey": "a"}]}, "`declared`, which is empty"),
         ({"declaredSecrets": {"A": {"name": "a"}}}, "missing property 'key'"),
         ({"image": {"tag": "0.1.0"}}, "needs an image of its own release"),

@@ -122,7 +122,8 @@ def _summary(report: Report, applications: Sequence[Application], foreign: Seque
             f"these Secrets were not made for this store, so choose other names for them: {', '.join(foreign)}"
         )
     if is_applied and (keyless := [each.name for each in applications if each.access_key not in report.secrets]):
-        reasons.append(f"the keys of these Secrets were deleted, or belong to other users: {', '.join(keyless)}")
+        way_on = "acknowledge `enable` for a deleted key in a managed file, or remove it from applicationSecrets"
+        reasons.append(f"the keys of {', '.join(keyless)} were deleted, or belong to other users: {way_on}")
     outcome = Outcome.INCOMPLETE if is_applied and reasons else report.outcome
     return Report(outcome, "; ".join(filter(None, (report.details, *reasons))))
 

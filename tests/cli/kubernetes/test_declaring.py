@@ -95,5 +95,6 @@ def test_an_application_whose_key_is_missing_is_named():
     release.give(b"one")
     release.report = Report(Outcome.APPLIED)
     assert release.reconcile().endswith(
-        "not all Secrets were written: the keys of these Secrets were deleted, or belong to other users: app-s3"
+        "not all Secrets were written: the keys of app-s3 were deleted, or belong to other users: "
+        "acknowledge `enable` for a deleted key in a managed file, or remove it from applicationSecrets"
     )

@@ -1,7 +1,11 @@
 {{- $monitor := .Values.podMonitor | default dict -}}
 {{- if $monitor.enabled -}}
 {{- $token := required "podMonitor needs metricsTokenSecret, the name of a Secret with the key token" .Values.metricsTokenSecret -}}
-{{- $isTls := has (dig "MYS3D_ADMIN_TLS" "" (.Values.environment | default dict) | toString | lower) (list "1" "true") -}}
+{{- $tls := dig "MYS3D_ADMIN_TLS" "" (.Values.environment | default dict) -}}
+{{- range .Values.extraEnv -}}
+{{- if eq .name "MYS3D_ADMIN_TLS" }}{{ $tls = .value }}{{ end -}}
+{{- end -}}
+{{- $isTls := has ($tls | toString | lower) (list "1" "true") -}}
 {{- if and $isTls (not $monitor.tlsConfig) -}}
 {{- fail "with MYS3D_ADMIN_TLS, podMonitor needs tlsConfig, so that Prometheus uses HTTPS and can check the certificate" -}}
 {{- end -}}
