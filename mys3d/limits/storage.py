@@ -274,6 +274,8 @@ duty_pace_seconds: Final = 0.25  # The shortest pause of a background task after
 duty_again_seconds: Final = 10.0  # The longest pause of a background task after a failure.
 duty_trouble_seconds: Final = 60.0  # A background task that fails for this long is logged. An election is over sooner.
 joiner_lag_entries_max: Final = 64  # How many log entries a machine may lag when it takes the vote of a witness.
+# A node that leaves fails its readiness check for this long, and still serves: two probes, and time for their effect.
+leave_notice_seconds: Final = 15.0
 membership_tick_seconds: Final = 0.25  # The interval between membership checks while nodes join or leave.
 # The interval between membership checks otherwise, for peers that are silent or back.
 membership_rest_seconds: Final = 1.0

@@ -224,7 +224,7 @@ class Node:
         self.listeners = Listeners()
         self.listeners.follow(ports.registry)
         self._make_collectors()
-        self.membership = Membership(self.ports, self.missing)
+        self.membership = Membership(self.ports, self.missing, limits.leave_notice_seconds)
         self._make_transfers()
         self.timekeeping = Timekeeping(ports)
         self.duties, self.outward_duties = self._background(), self._outward()
@@ -522,7 +522,8 @@ class Node:
         )
 
     def _health(self) -> Health:
-        health = Verdicts(self.ports, self.missing, self.scrub, self.begun, self.announced, self.stop).health()
+        events = self.begun, self.announced, self.stop
+        health = Verdicts(self.ports, self.missing, self.scrub, *events, self.membership.is_departing).health()
         return takeover_front.unready(health) if self.takeover.is_pending else health
 
     async def _load_certificates(self) -> None:

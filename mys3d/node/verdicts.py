@@ -6,6 +6,7 @@ writes only that they are accepted. None of them waits without a deadline. Anyon
 runs at a time, and waiting checks share it.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import trio
@@ -46,6 +47,7 @@ class Verdicts:
     begun: trio.Event
     announced: trio.Event
     stopping: trio.Event
+    is_departing: Callable[[], bool] = lambda: False  # it is about to leave the cluster
     _shared: _Shared = field(default_factory=_Shared, init=False)
 
     def health(self) -> Health:
@@ -56,7 +58,7 @@ class Verdicts:
         return Verdict(True)
 
     async def ready(self) -> Verdict:
-        if self.stopping.is_set():
+        if self.stopping.is_set() or self.is_departing():
             return Verdict(False, (Trouble.STOPPING,))
         if not self.begun.is_set():
             return Verdict(False, (Trouble.STARTING,))

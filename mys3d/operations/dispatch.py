@@ -342,7 +342,8 @@ async def _document(operation: str, field: Field, payload: Payload, held: Reserv
         raise S3Error(field.place.malformed, error.record or error.message) from error
 
 
-_RETRY: Final = ((b"retry-after", b"1"),)
+# A new connection may lead to another node, where the retry can succeed although this one is cut off.
+_RETRY: Final = ((b"retry-after", b"1"), (b"connection", b"close"))
 
 
 def headers_of(error: S3Error) -> tuple[tuple[bytes, bytes], ...]:

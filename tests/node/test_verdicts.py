@@ -60,6 +60,10 @@ async def test_a_stopping_node_is_not_ready(verdicts: Verdicts) -> None:
     assert (verdict.is_well, verdict.reasons) == (False, (Trouble.STOPPING,))
 
 
+async def test_a_node_that_is_about_to_leave_is_not_ready(verdicts: Verdicts) -> None:
+    assert (await replace(verdicts, is_departing=lambda: True).ready()).reasons == (Trouble.STOPPING,)
+
+
 async def test_a_node_is_ready_once_it_has_what_its_clients_expect(verdicts: Verdicts) -> None:
     assert (await verdicts.ready()).is_well
     assert (await replace(verdicts, begun=trio.Event()).ready()).reasons == (Trouble.STARTING,)

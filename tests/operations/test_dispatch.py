@@ -176,6 +176,7 @@ async def test_a_row_that_does_not_decode_is_503_and_its_node_answers_no_more(bu
     for _ in range(2):
         found = await bucket("GET", url)
         assert (found.status, found.code, found.headers["retry-after"]) == (503, "SlowDown", "1")
+        assert found.headers["connection"] == "close", "so that a load balancer chooses a node again"
     with pytest.raises(Unavailable, match="does not decode"):
         await registry.barrier()
 

@@ -174,8 +174,11 @@ def _is_settled(layout: Layout, cluster: Cluster | None) -> bool:
 class Membership:
     """The growth duties of one node: those of a leader while it leads, and the report of its own homes."""
 
-    def __init__(self, ports: Ports, missing: MissingCopies) -> None:
+    def __init__(self, ports: Ports, missing: MissingCopies, notice_seconds: float = 0.0) -> None:
+        """`notice_seconds`: how long a node that leaves stays a member after `is_departing` has become true."""
         self._ports: Final = ports
+        self._notice_seconds: Final = notice_seconds
+        self._leaves_at: float | None = None  # on the clock of trio; None: it stays, or is still needed
         self._missing: Final = missing
         self._silent_since: Final[dict[NodeId, float]] = {}  # on the clock of trio
         self._removed_since: dict[NodeId, float] = {}  # likewise
@@ -201,9 +204,13 @@ class Membership:
         self._absences: Final = Absences(ports)
         self.duties: Final = (growth, self._homes, self._absences.duty)
 
+    def is_departing(self) -> bool:
+        """True when this node is about to give up its membership, so that clients should go to the others."""
+        return self._leaves_at is not None
+
     def _rest_seconds(self) -> float:
         """A tick while members join or leave. A single node has no peers to watch, and a join wakes it."""
-        if not self._is_settled:
+        if not self._is_settled or self.is_departing():
             return limits.membership_tick_seconds
         return limits.idle_duty_seconds if self._is_only_member else limits.membership_rest_seconds
 
@@ -248,20 +255,25 @@ class Membership:
 
     async def _see_to_leaving(self, layout: Layout) -> None:
         """The steps of leaving that only this node can take: give up its vote as one of two voters, and log that it is
-        no longer a member. The other nodes soon stop accepting its connections."""
+        no longer a member. The other nodes then refuse its connections, so load balancers get a notice first."""
         view = self._ports.registry.view()
         own, voters = queries.member(view, self._ports.node), queries.voters(view)
         plan = queries.coding_plan(view)
         if own is None:
             return
         self.was_asked_to_leave = own.intent is Intent.LEAVE
+        may_leave = self.was_asked_to_leave and holds_nothing(voters, layout, plan, own)
+        if not may_leave:
+            self._leaves_at = None
+        elif self._leaves_at is None:
+            self._leaves_at = trio.current_time() + (0.0 if own.is_witness else self._notice_seconds)
         if own.is_staying() and not (own.is_witness and is_spare_witness(own, queries.members(view))):
             return
         if _is_needed(layout, plan, own.id):
             return
         if len(voters) == 2 and own.id in voters and self._ports.registry.status().leader not in (None, own.id):
             self._ports.registry.renounce()
-        if own.intent is Intent.LEAVE and own.state is MemberState.ACTIVE and holds_nothing(voters, layout, plan, own):
+        if own.state is MemberState.ACTIVE and self._leaves_at is not None and trio.current_time() >= self._leaves_at:
             with contextlib.suppress(Rejected, Unavailable, OutcomeUnknown):  # decided again at the next step
                 await self._ports.registry.propose(UpdateMember(own.id, state=MemberState.LEAVING))
                 log.warning("this node holds nothing that is needed: it leaves the cluster, and then ends by itself")

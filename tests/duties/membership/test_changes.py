@@ -20,7 +20,7 @@ from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of, partition_of
-from mys3d.model.members import Addresses, Layout, Member, MemberState
+from mys3d.model.members import Addresses, Intent, Layout, Member, MemberState
 from mys3d.model.names import Epoch, LogIndex, NodeId, Partition
 from mys3d.model.shards import CodingPlan, Goal, ShardPlace
 from mys3d.registry import queries
@@ -186,6 +186,29 @@ async def test_a_home_that_cannot_get_a_blob_keeps_the_old_layout_in_force(
     grid[1].blobs.refusal = None
     await trio.sleep(120.0)
     assert homes_count(grid) == 2
+
+
+@pytest.mark.parametrize("is_undone", [False, True])
+async def test_a_node_that_leaves_gives_notice_while_it_is_still_a_member(
+    make_grid: Any, nursery: Any, autojump_clock: MockClock, is_undone: bool
+) -> None:
+    grid = await make_grid(4)
+    memberships = [Membership(node.ports, node.missing, notice_seconds=15.0) for node in grid.nodes]
+    for node, membership in zip(grid.nodes, memberships, strict=True):
+        await nursery.start(run_duties, (*node.missing.duties, *membership.duties))
+    registry = grid[0].ports.registry
+    await registry.propose(UpdateMember(grid.ids[3], intent=Intent.LEAVE))
+    for _ in range(1200):
+        await trio.sleep(0.5)
+        if memberships[3].is_departing():
+            break
+    await trio.sleep(14.0)
+    assert queries.member(registry.view(), grid.ids[3]).state is MemberState.ACTIVE
+    if is_undone:
+        await registry.propose(UpdateMember(grid.ids[3], intent=Intent.STAY))
+    await trio.sleep(5.0)
+    assert (queries.member(registry.view(), grid.ids[3]) is not None) == is_undone
+    assert [each.is_departing() for each in memberships] == [False, False, False, not is_undone]
 
 
 async def test_a_duty_that_fails_is_tried_again(
