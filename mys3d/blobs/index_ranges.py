@@ -11,6 +11,7 @@ from mys3d.blobs.record import Key, shard_key
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
 from mys3d.model.names import Partition
+from mys3d.ports.shards import ShardNumbers
 
 
 def stored(index: Index, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST) -> list[BlobRef]:
@@ -26,6 +27,17 @@ def stored(index: Index, partition: Partition, first: Digest = LOWEST, last: Dig
 def stored_shards(index: Index, partition: Partition, first: Digest, last: Digest) -> list[tuple[Key, Place]]:
     """As `stored`, for shards."""
     return _shards(index, *_keys_within(SHARD, partition, first, last))
+
+
+def shard_numbers(index: Index, partition: Partition, first: Digest, last: Digest, *, is_held: bool) -> ShardNumbers:
+    """As `stored_shards`, with one entry for each blob. `is_held`: without the quarantined ones."""
+    found: ShardNumbers = {}
+    left_out = QUARANTINED if is_held else 0
+    for key, row in index.scan_marked(*_keys_within(SHARD, partition, first, last)) if index.has_shards else ():
+        if not row[FLAGS_AT] & left_out:
+            digest: Digest = key[1:-1]  # type: ignore[assignment] # a call for each row would double the cost
+            found[digest] = found.get(digest, 0) | 1 << key[-1]
+    return found
 
 
 def shards_of(index: Index, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:

@@ -7,7 +7,8 @@ they run. No call waits for a disk that has not answered for `limits.disk_hung_s
 
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Final, TypeVar
 
 import trio
@@ -30,7 +31,7 @@ from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
 from mys3d.ports import Bytes
-from mys3d.ports.shards import Placed, StoredShard
+from mys3d.ports.shards import Placed, ShardNumbers, StoredShard
 
 T = TypeVar("T")
 _Record = tuple[BlobDirectory, Key]
@@ -193,19 +194,36 @@ class StoreShards:
     ) -> list[StoredShard]:
         return self._records(lambda index: index_ranges.stored_shards(index, partition, first, last), only)
 
+    def numbers(
+        self,
+        partition: Partition,
+        first: Digest = LOWEST,
+        last: Digest = HIGHEST,
+        only: DirectoryId | None = None,
+        *,
+        is_held: bool = False,
+    ) -> dict[DirectoryId, ShardNumbers]:
+        read = partial(index_ranges.shard_numbers, partition=partition, first=first, last=last, is_held=is_held)
+        return {directory.name: found for directory, found in self._from_indexes(read, only) if found}
+
     def _records(
         self, rows_of: Callable[[Index], list[tuple[Key, Place]]], only: DirectoryId | None = None
     ) -> list[StoredShard]:
-        found: list[StoredShard] = []
-        for directory in (each for each in self._directories.each if only in (None, each.name)):
-            try:
-                rows = rows_of(directory.index) if directory.offline is None else []
-            except IndexLost:
-                continue
-            found += [
-                StoredShard(directory.shard_at(key), row.length, not row.flags & QUARANTINED) for key, row in rows
-            ]
+        found = (
+            StoredShard(directory.shard_at(key), row.length, not row.flags & QUARANTINED)
+            for directory, rows in self._from_indexes(rows_of, only)
+            for key, row in rows
+        )
         return sorted(found, key=lambda each: (each.at.digest, each.at.number, each.at.directory))
+
+    def _from_indexes(self, read: Callable[[Index], T], only: DirectoryId | None) -> list[tuple[BlobDirectory, T]]:
+        """Of the directories in service. One whose index breaks goes out of service, and is left out."""
+        found = []
+        for directory in self._directories.each:
+            if only in (None, directory.name) and directory.offline is None:
+                with suppress(IndexLost):
+                    found.append((directory, read(directory.index)))
+        return found
 
     def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
         found = _record_at(at, self._serving())

@@ -19,6 +19,7 @@ from mys3d.model.names import GcEpoch, NodeId, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
 
 Placed = tuple[DirectoryId, Shard]
+ShardNumbers = dict[Digest, int]  # the shards of each blob in one directory: bit N stands for shard N
 
 
 class StoredShard(NamedTuple):
@@ -94,6 +95,18 @@ class Shards(ShardHolder, Protocol):
         `only`: the directory to look in. None: all."""
         ...
 
+    def numbers(
+        self,
+        partition: Partition,
+        first: Digest = LOWEST,
+        last: Digest = HIGHEST,
+        only: DirectoryId | None = None,
+        *,
+        is_held: bool = False,
+    ) -> dict[DirectoryId, ShardNumbers]:
+        """As `stored`, at a fraction of its cost, for walks over all blobs. `is_held`: without damaged records."""
+        ...
+
     def touched(self, at: ShardAt) -> GcEpoch:
         """As `Blobs.touched`, for one record."""
         ...
@@ -149,6 +162,17 @@ class NoShards:
         self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None
     ) -> list[StoredShard]:
         return []
+
+    def numbers(
+        self,
+        partition: Partition,
+        first: Digest = LOWEST,
+        last: Digest = HIGHEST,
+        only: DirectoryId | None = None,
+        *,
+        is_held: bool = False,
+    ) -> dict[DirectoryId, ShardNumbers]:
+        return {}
 
     def touched(self, at: ShardAt) -> GcEpoch:
         return GcEpoch(0)

@@ -18,7 +18,7 @@ from mys3d.model.digest import HIGHEST, LOWEST, Digest, digest_of, partition_of,
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, fingerprint_of, shard_bytes
 from mys3d.ports import DirectoryUsage
-from mys3d.ports.shards import Placed, StoredShard
+from mys3d.ports.shards import Placed, ShardNumbers, StoredShard
 
 
 @dataclass(slots=True)
@@ -167,6 +167,22 @@ class MemoryShards:
     ) -> list[StoredShard]:
         found = self._records(lambda digest: first <= digest <= last and partition_of(digest) == partition)
         return [each for each in found if only in (None, each.at.directory)]
+
+    def numbers(
+        self,
+        partition: Partition,
+        first: Digest = LOWEST,
+        last: Digest = HIGHEST,
+        only: DirectoryId | None = None,
+        *,
+        is_held: bool = False,
+    ) -> dict[DirectoryId, ShardNumbers]:
+        found: dict[DirectoryId, ShardNumbers] = {}
+        for each in self._records(lambda digest: first <= digest <= last and partition_of(digest) == partition):
+            if only in (None, each.at.directory):
+                blobs = found.setdefault(each.at.directory, {})
+                blobs[each.at.digest] = blobs.get(each.at.digest, 0) | 1 << each.at.number
+        return found
 
     def touched(self, at: ShardAt) -> GcEpoch:
         return self.touches.get(at, GcEpoch(0))

@@ -74,6 +74,21 @@ async def test_one_directory_is_listed_alone(it):
     assert [each.at for each in it.shards.stored(partition_of(ONE.digest), only=it.b)] == [at(TWO, it.b)]
 
 
+async def test_the_numbers_of_each_blob_are_listed_by_directory(it):
+    name, partition = ONE.digest, partition_of(ONE.digest)
+    await it.shards.put([(it.a, ONE), (it.a, TWO), (it.b, TWO), (it.a, shard_of(2, 0))], 1)
+    assert it.shards.numbers(partition, name, name) == {it.a: {name: 1 | 1 << 127}, it.b: {name: 1 << 127}}
+    assert it.shards.numbers(partition, only=it.b) == {it.b: {name: 1 << 127}}
+    assert it.shards.numbers(partition, (int.from_bytes(name) + 1).to_bytes(32)) == {}
+    it.damage(at(ONE, it.a))
+    with pytest.raises(Damaged):
+        await it.shards.read_whole(name, 0)
+    assert it.shards.numbers(partition, is_held=True)[it.a] == {name: 1 << 127}
+    assert it.shards.numbers(partition)[it.a][name].bit_count() == len(it.shards.stored(partition, only=it.a))
+    it.fail_a()
+    assert list(it.shards.numbers(partition)) == [it.b]
+
+
 async def test_a_watched_record_is_unused_until_it_is_stored_or_confirmed_again(it):
     one, two = at(ONE, it.a), at(TWO, it.a)
     await it.shards.put([(it.a, ONE), (it.a, TWO)], 1)

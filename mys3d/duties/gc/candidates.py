@@ -8,7 +8,7 @@ Source: docs/decisions/0097-garbage-collection-follows-changes.md.
 """
 
 from collections import Counter, deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from mys3d import limits
@@ -17,7 +17,7 @@ from mys3d.model.digest import DIGEST_BYTES, Digest, partition_of
 from mys3d.model.names import Partition
 from mys3d.model.shards import DirectoryId, Form
 from mys3d.ports import AppliedEntry, Ports
-from mys3d.ports.shards import StoredShard
+from mys3d.ports.shards import ShardNumbers, StoredShard
 from mys3d.registry import coding_plans, references
 from mys3d.registry.transaction import Reader
 
@@ -146,20 +146,37 @@ class Search:
         """In digest order."""
         stored = () if self._directory else self._ports.blobs.stored(partition, first, last)
         copies = {blob.digest: blob.length for blob in stored}
-        shards: dict[Digest, list[StoredShard]] = {}
-        for shard in self._ports.shards.stored(partition, first, last, self._directory) if self._has_shards else ():
-            shards.setdefault(shard.at.digest, []).append(shard)
-        self.records_count += len(copies) + sum(map(len, shards.values()))
+        numbers = self._ports.shards.numbers(partition, first, last, self._directory) if self._has_shards else {}
+        self.records_count += len(copies) + sum(sum(map(int.bit_count, each.values())) for each in numbers.values())
         found: list[Unwanted] = []
         keeps_copies = bool(copies) and self.wants.keeps_copies(partition)
-        digests = sorted({*copies, *shards}) if shards else list(copies)
+        digests = sorted(set(copies).union(*numbers.values())) if numbers else list(copies)
         rows = references.references_of(self._reader, digests)
+        shards = self._doubtful_shards(partition, numbers, rows) if numbers else {}
         for digest in digests:
             row = rows.get(digest)
             is_kept = keeps_copies and row is not None and row.form is Form.COPIES
-            if digest in shards or not is_kept:
-                copy_bytes = 0 if is_kept else copies.get(digest, 0)
+            if (copy_bytes := 0 if is_kept else copies.get(digest, 0)) or digest in shards:
                 found += self._unwanted(partition, digest, row, copy_bytes, shards.get(digest, ()))
+        return found
+
+    def _doubtful_shards(
+        self,
+        partition: Partition,
+        numbers: Mapping[DirectoryId, ShardNumbers],
+        rows: Mapping[bytes, references.Reference],
+    ) -> dict[Digest, list[StoredShard]]:
+        """The records of the blobs that are not coded, or have a misplaced shard. Most blobs have neither."""
+        coded = {digest for digest, row in rows.items() if row.form is Form.SHARDS}
+        slots, doubtful = self.wants.kept_shards(partition), set[Digest]()
+        for directory, blobs in numbers.items():
+            unwanted = ~sum(1 << number for number, place in slots if place == directory)
+            doubtful.update(digest for digest, bits in blobs.items() if bits & unwanted or digest not in coded)
+        found: dict[Digest, list[StoredShard]] = {}
+        if doubtful:
+            for shard in self._ports.shards.stored(partition, min(doubtful), max(doubtful), self._directory):
+                if shard.at.digest in doubtful:
+                    found.setdefault(shard.at.digest, []).append(shard)
         return found
 
     def _unwanted(

@@ -7,7 +7,6 @@ On hard disks, a repair first lists the blobs of all its partitions, and then ta
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
 from heapq import heappop, heappush
-from itertools import groupby, islice
 from struct import Struct
 from typing import Final
 
@@ -16,7 +15,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.cluster_load import ClusterLoad
 from mys3d.duties.repair.reference_walk import Interrupted, walk
-from mys3d.duties.repair.shard_backlog import Gap, ShardBacklog, Tallies, add_gap
+from mys3d.duties.repair.shard_backlog import Gap, OwnSlots, ShardBacklog, Tallies, add_gap
 from mys3d.duties.repair.shard_fetching import Fetched, Outcome, ShardFetcher, fetched_bytes, locate
 from mys3d.engine.survey import lost_for_good
 from mys3d.errors import Unavailable
@@ -25,6 +24,7 @@ from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId, Form, ShardAt
 from mys3d.ports import Ports
+from mys3d.ports.shards import ShardNumbers
 from mys3d.registry import queries
 
 _ENTRY: Final = Struct(">III32sI")  # directory, volume, offset, digest, length: a tuple would take three times as much
@@ -47,7 +47,7 @@ class ShardScan:
         self._resets_count: Final = backlog.resets_count
         self._rested_at = trio.current_time()
         self._refusals: Final[dict[DirectoryId, str]] = {}  # nothing more is fetched for these directories
-        self._indexed: tuple[Partition, set[ShardAt]] | None = None  # what was held of the current partition
+        self._indexed: tuple[Partition, dict[DirectoryId, ShardNumbers]] | None = None  # held of the current partition
         self._is_ordered = False
 
     async def count(self) -> None:
@@ -141,25 +141,40 @@ class ShardScan:
     async def _gaps(self, blobs: Sequence[BlobRef]) -> list[Gap]:
         """Those of `blobs` of which a shard is missing here."""
         gaps = []
-        for partition, its in groupby(blobs, lambda blob: partition_of(blob.digest)):
-            if self._is_ordered:  # the next blob is of another partition
-                self._indexed = (partition, set())
-            elif self._indexed is None or self._indexed[0] != partition:
-                self._indexed = (partition, await self._ports.registry.scan(partial(_held, self._ports, partition)))
-            own, indexed = self._backlog.slots(partition), self._indexed[1]
-            while some := list(islice(its, limits.shard_lookups_blobs)):
-                await self._pause()
-                every = [slot.of(blob.digest) for blob in some for slot in own.wanted]
-                held = {at for at in every if at in indexed or self._ports.shards.holds(at)}
-                if partition in self.complete:
-                    targets = [slot.of(blob.digest) for blob in some for slot in own.target]
-                    if any(at not in held and self._backlog.obstacle_of(at.directory) for at in targets):
-                        self.complete.discard(partition)  # it cannot be reported, so nothing is read for that
-                    else:
-                        held -= await self._rotten([at for at in targets if at in held])
-                found = (Gap(blob, tuple(s for s in own.wanted if s.of(blob.digest) not in held)) for blob in some)
-                gaps += [gap for gap in found if gap.slots]
+        for start in range(0, len(blobs), limits.shard_lookups_blobs):
+            await self._pause()
+            found = [await self._look_up(blob) for blob in blobs[start : start + limits.shard_lookups_blobs]]
+            held = [
+                slot.of(blob.digest)
+                for (blob, absent), own in found
+                if partition_of(blob.digest) in self.complete
+                for slot in own.target
+                if slot not in absent
+            ]
+            rotten = await self._rotten(held) if held else set()
+            for (blob, absent), own in found:
+                slots = tuple(s for s in own.wanted if s in absent or s.of(blob.digest) in rotten) if rotten else absent
+                if slots:
+                    gaps.append(Gap(blob, slots))
         return gaps
+
+    async def _look_up(self, blob: BlobRef) -> tuple[Gap, OwnSlots]:
+        """The slots that lack their shard by the indexes, and all slots of the blob."""
+        digest, partition = blob.digest, partition_of(blob.digest)
+        if self._is_ordered:  # the next blob is of another partition
+            self._indexed = (partition, {})
+        elif self._indexed is None or self._indexed[0] != partition:
+            self._indexed = (partition, await self._ports.registry.scan(partial(_held, self._ports, partition)))
+        own, bits = (
+            self._backlog.slots(partition),
+            {name: each.get(digest, 0) for name, each in self._indexed[1].items()},
+        )
+        unlisted = [slot for slot in own.wanted if not bits.get(slot.directory, 0) >> slot.number & 1]
+        absent = tuple(slot for slot in unlisted if not self._ports.shards.holds(slot.of(digest)))
+        targets = (slot for slot in absent if slot in own.target) if partition in self.complete else ()
+        if any(self._backlog.obstacle_of(slot.directory) for slot in targets):
+            self.complete.discard(partition)  # it cannot be reported, so nothing is read for that
+        return Gap(blob, absent), own
 
     async def _rotten(self, held: Sequence[ShardAt]) -> set[ShardAt]:
         """Without a touch: the plan keeps these shards, and so many touches would keep the surplus too."""
@@ -235,5 +250,5 @@ class ShardScan:
         self.complete.difference_update(partition_of(blob.digest) for blob in unsupplied if blob.digest not in lost)
 
 
-def _held(ports: Ports, partition: Partition, _reader: object) -> set[ShardAt]:
-    return {each.at for each in ports.shards.stored(partition) if each.is_held}
+def _held(ports: Ports, partition: Partition, _reader: object) -> dict[DirectoryId, ShardNumbers]:
+    return ports.shards.numbers(partition, is_held=True)

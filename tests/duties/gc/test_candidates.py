@@ -53,6 +53,15 @@ def count_reads(grid: Grid, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
             return found
 
         monkeypatch.setattr(store, "stored", stored)
+
+    def numbers(*asked, real=grid[0].blobs.shards.numbers):
+        found = real(*asked)
+        count = sum(bits.bit_count() for each in found.values() for bits in each.values())
+        reads.update(lookups=1, records=count)
+        reads["largest"] = max(reads["largest"], count)
+        return found
+
+    monkeypatch.setattr(grid[0].blobs.shards, "numbers", numbers)
     return reads
 
 

@@ -25,13 +25,14 @@ async def test_a_full_and_a_failed_directory_neither_hold_up_the_others_nor_caus
     wipe(grid, 0, 1)
     wipe(grid, 0, 2)
     directory_of(grid, 0, 1).size_bytes = 0
-    monkeypatch.setattr(shards, "stored", lambda partition, stored=shards.stored: scans.append(1) or stored(partition))
+    numbers = shards.numbers
+    monkeypatch.setattr(shards, "numbers", lambda partition, **how: scans.append(1) or numbers(partition, **how))
     await start_shard_repair(grid, nursery)
     await trio.sleep(300.0)
     assert {at.directory for at in absent_shards(grid, *blobs)} == {directory_id(0, 0), directory_id(0, 1)}
     status = grid[0].ports.coding
     assert list(status.lacking) == [directory_id(0, 1)] and "too little free space" in status.repair_obstacle
-    assert len(scans) < 30 and grid[0].missing.unfound() == ()
+    assert 0 < len(scans) < 30 and grid[0].missing.unfound() == ()
     directory_of(grid, 0, 1).size_bytes = limits.TIB
     await trio.sleep(limits.shard_watch_seconds + 0.1)
     assert (status.lacking, status.repair_obstacle) == ({}, "")

@@ -49,7 +49,7 @@ async def test_a_single_shard_is_repaired_without_a_scan(make_grid, autojump_clo
     grid, (blob,) = await coded_grid(make_grid, 1, 1, 1, blobs_count=1)
     await start_shard_repair(grid, nursery, 2)
     await trio.sleep(1.0)
-    monkeypatch.setattr(grid[2].blobs.shards, "stored", None)
+    monkeypatch.setattr(grid[2].blobs.shards, "numbers", None)
     slot = next(slot for slot in plan_of(grid).base[partition_of(blob.digest)] if slot.place.node == grid.ids[2])
     (grid[2].blobs.shards.damage if how == "damaged" else grid[2].blobs.shards.lose)(slot.of(blob.digest))
     grid.network.throttle(grid.ids[0], grid.ids[2], 100_000)
