@@ -20,13 +20,17 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
+from itertools import repeat
 from pathlib import Path
 from typing import Final
 
 from bench.disks import BUCKET, ROOT, chosen_disks, fresh
 from bench.large import Cell, measure
+from mys3d.bench.connection import Connection, Request
+from mys3d.bench.load import Bounds, run
 from mys3d.bench.measure import CpuMeter
 from mys3d.bench.run import order_of
+from mys3d.bench.sign import Signer
 from mys3d.bench.sizes import parse_size
 from mys3d.bench.target import Target
 from mys3d.bench.workload import make_bucket
@@ -34,6 +38,8 @@ from mys3d.cli.bench.launch import Launch, is_ok
 from mys3d.cli.dev.plan import HOST
 
 STREAMS_COUNT: Final = 4
+SMALL_BYTES: Final = 4096
+PLAN_SECONDS: Final = 5.0  # after which a rebuild has begun
 WAIT_SECONDS: Final = 3600.0
 IDLE_SECONDS: Final = 2.0
 IDLE_SHARE: Final = 0.1  # of a core
@@ -54,7 +60,7 @@ class Machine:
 
     def __init__(self, checkout: Path, disks: Sequence[Path], folder: Path, *, is_counted: bool) -> None:
         self.disks: Final = disks
-        self._checkout: Final = checkout.resolve()
+        self.checkout: Final = checkout.resolve()
         self._folder: Final = folder
         self._counts: Final = folder / "counts.json" if is_counted else None
         self._stack: Final = ExitStack()
@@ -62,7 +68,7 @@ class Machine:
     def start(self) -> None:
         folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory(dir=self._folder)))
         launch = self._launch = Launch("mys3d", sys.executable, folder, self._stack)
-        launch.environment.update(PYTHONPATH=str(self._checkout), MYS3D_STATE=str(self._folder / "state"))
+        launch.environment.update(PYTHONPATH=str(self.checkout), MYS3D_STATE=str(self._folder / "state"))
         port, keys = launch.port(), launch.keys
         program = [str(ROOT / "bench" / "counted_node.py"), str(self._counts)] if self._counts else ["-m", "mys3d"]
         launch.serve(
@@ -110,12 +116,23 @@ class Machine:
         costs |= {name: count / blobs_count for name, count in (self.counts() - before).items()}
 
 
-def turn(machine: Machine, size: int, count: int) -> dict[str, Costs]:
+def _p99_ms(target: Target, seconds: float) -> float:
+    """Of small GETs on one connection. Raises SystemExit."""
+    head = Signer(target.keys, target.endpoints[0]).head("GET", f"/{BUCKET}/small/0")
+    request = Request((head,), "get", answer_bytes=SMALL_BYTES)
+    result = run([Connection(target.endpoints, repeat(request))], Bounds(seconds))
+    if result.errors_count:
+        raise SystemExit(f"small GETs have failed: {dict(result.errors)}")
+    return statistics.quantiles(result.latencies["get"], n=100)[-1] * 1e3
+
+
+def turn(machine: Machine, size: int, count: int, read_seconds: float) -> dict[str, Costs]:
     """The costs of each step."""
     steps: dict[str, Costs] = {name: {} for name in (*REQUESTS, "walks after a start", "rebuild")}
     machine.start()
     make_bucket(machine.target)
     measure(machine.target, {}, Cell("put", size, 1), "first", 1)  # the node plans again for its first coded blob
+    measure(machine.target, {}, Cell("put", SMALL_BYTES, 1), "small", 1)
     machine.settle()
     for name, operation in REQUESTS.items():
         with machine.charging(steps[name], count):
@@ -131,6 +148,9 @@ def turn(machine: Machine, size: int, count: int) -> dict[str, Costs]:
     machine.start()
     with machine.charging(steps["rebuild"], count):
         machine.run("disk", "replace", str(lost), "--yes", "--force", "--no-wait")
+        if read_seconds:
+            time.sleep(PLAN_SECONDS)
+            print(f"{machine.checkout}: p99 of GETs during the rebuild {_p99_ms(machine.target, read_seconds):.1f} ms")
         machine.settle()
     return steps
 
@@ -143,7 +163,7 @@ def _turn_of(checkout: Path, words: argparse.Namespace) -> dict[str, Costs]:
             disk.mkdir()
         machine = Machine(checkout, disks, folder, is_counted=words.counts)
         stack.callback(machine.stop)
-        return turn(machine, words.size, words.blobs)
+        return turn(machine, words.size, words.blobs, words.read)
 
 
 def cells(turns: Sequence[Costs], *, is_counted: bool) -> list[str]:
@@ -163,6 +183,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--size", type=parse_size, default=520 << 10, help="of an object; up to 4M it is one blob")
     parser.add_argument("--blobs", type=int, default=1000)
     parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--read", type=float, default=0, help="seconds of small GETs in the rebuild, which is charged")
     parser.add_argument("--counts", action="store_true", help="count calls")
     parser.add_argument("--top", type=int, default=0, help="with --counts: list so many functions of each step")
     return parser.parse_args(arguments)

@@ -15,7 +15,7 @@ from mys3d.duties.membership.layouts import begin
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.service import Service
-from mys3d.engine import hashing
+from mys3d.engine import coding, hashing
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.put import StoredBody, commit_body, store_body
@@ -169,8 +169,13 @@ class DeafListener:
 
 
 @pytest.fixture
-def make_grid(nursery: trio.Nursery) -> Callable[..., Awaitable[Grid]]:
+def make_grid(nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awaitable[Grid]]:
     """With `grown` False the nodes behind the first one have just joined: no homes, no votes."""
+
+    async def without_a_thread(size: int, work: Callable[[], object]) -> object:
+        return work()
+
+    monkeypatch.setattr(coding, "_run", without_a_thread)  # virtual time would run on while a thread rebuilds blobs
 
     async def make(count: int, grown: bool = True) -> Grid:
         grid = Grid(MemoryNetwork(nursery), MemoryCluster(FakeClock()))

@@ -21,7 +21,7 @@ from mys3d.blobs.joining import Joiner
 from mys3d.blobs.locations import read_first
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
-from mys3d.blobs.serving.reads import Reads
+from mys3d.blobs.serving.reads import Reads, Record
 from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable, own_message_of
@@ -99,16 +99,16 @@ class StoreShards:
 
     async def _confirm(self, records: Sequence[_Record], touch: GcEpoch) -> dict[_Record, Place]:
         """Return those that are held and verified, and touch them. The directories are read in parallel."""
-        shares: dict[BlobDirectory, list[Key]] = {}
+        shares: dict[BlobDirectory, list[Record]] = {}
         for directory, key in records:
-            if directory.lookups.find(key) is not None:
-                shares.setdefault(directory, []).append(key)
+            if (place := directory.lookups.find(key)) is not None:
+                shares.setdefault(directory, []).append((place, key))
         if not shares:
             return {}
         sound: list[_Record] = []
         async with trio.open_nursery() as nursery:
-            for directory, keys in shares.items():
-                nursery.start_soon(_verify, directory, keys, sound)
+            for directory, share in shares.items():
+                nursery.start_soon(_verify, directory, share, sound)
         held = {(each, key): place for each, key in sound if (place := each.lookups.find(key)) is not None}
         for (directory, key), place in held.items():
             if touch > place.touch or directory.is_writing(key):
@@ -129,6 +129,28 @@ class StoreShards:
         directories = [directory for directory in self._directories.each if not directory.is_stalled()]
         records = (_first_record(directories, key) for key in keys)
         return await self._joiner.join(digest, room, list(filter(None, records)))
+
+    async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], Bytes]:
+        """The disks are read in parallel, and one that has stalled is left out."""
+        self._directories.requests_count += 1
+        names = {shard_key(digest, number): (digest, number) for digest, number in wanted}
+        await load_everywhere(self._directories.each, list(names))
+        directories = [directory for directory in self._directories.each if not directory.is_stalled()]
+        shares: dict[Reads, list[Record]] = {}
+        for key in names:
+            if (first := _first_record(directories, key)) is not None:
+                shares.setdefault(first[0], []).append((first[1], key))
+        found: dict[tuple[Digest, int], Bytes] = {}
+
+        async def read(directory: BlobDirectory) -> None:
+            seconds = directory.threads.patience_seconds()
+            records = await directory.reads.read_all(shares[directory.reads], seconds, keeps_bytes=True)
+            found.update((names[key], data) for key, data in records.items())
+
+        async with trio.open_nursery() as nursery:
+            for directory in (each for each in directories if each.reads in shares):
+                nursery.start_soon(read, directory)
+        return found
 
     async def _read(
         self, digest: Digest, number: int, read: Callable[[BlobDirectory, Key, float], Awaitable[T | None]]
@@ -297,12 +319,19 @@ def _first_record(directories: Sequence[BlobDirectory], key: Key) -> tuple[Reads
     return next(((each.reads, place) for each in directories if (place := each.lookups.find(key)) is not None), None)
 
 
-async def _verify(directory: BlobDirectory, keys: Sequence[Key], sound: list[_Record]) -> None:
-    for key in keys:
-        await trio.lowlevel.checkpoint()  # cached shards are verified without yielding
-        threads = directory.threads
-        if not threads.is_hung() and await directory.reads.is_sound(key, threads.patience_seconds()):
-            sound.append((directory, key))
+async def _verify(directory: BlobDirectory, records: Sequence[Record], sound: list[_Record]) -> None:
+    """Add those that were verified within 24 hours, or are verified now."""
+    threads, reads, failed = directory.threads, directory.reads, set[Key]()
+    unverified = reads.unverified(records)
+    for start in range(0, len(unverified), limits.shard_reads_at_once_max):
+        some = unverified[start : start + limits.shard_reads_at_once_max]
+        good = {} if threads.is_hung() else await reads.read_all(some, threads.patience_seconds(), keeps_bytes=False)
+        for key in (key for _, key in some if key not in good):
+            await trio.lowlevel.checkpoint()  # cached shards are verified without yielding
+            if threads.is_hung() or not await reads.is_sound(key, threads.patience_seconds()):
+                failed.add(key)
+    if not threads.is_hung() and directory.monitor.is_present():
+        sound.extend((directory, key) for _, key in records if key not in failed)
 
 
 async def _write(shares: dict[BlobDirectory, list[Job]]) -> list[Message]:

@@ -51,9 +51,18 @@ def encode(blob: BlobRef, data: Buffer | list[Buffer], numbers: Iterable[int]) -
 
 def decode(blob: BlobRef, shards: Mapping[int, Buffer]) -> bytes:
     """The blob, from the eight shards with the lowest numbers. Raises Damaged if they do not give its digest."""
+    return b"".join(_verified(blob, _lowest(shards)))
+
+
+def rebuild(blob: BlobRef, shards: Mapping[int, Buffer], numbers: Iterable[int]) -> list[Shard]:
+    """As `decode` and then `encode`, without a copy of the blob in between. Raises Damaged."""
+    return encode(blob, list(_verified(blob, _lowest(shards))), numbers)
+
+
+def _lowest(shards: Mapping[int, Buffer]) -> dict[int, Buffer]:
     chosen = {number: shards[number] for number in sorted(shards)[: len(DATA_NUMBERS)]}
     assert len(chosen) == len(DATA_NUMBERS), f"a blob needs eight shards, found {len(chosen)}"
-    return b"".join(_verified(blob, chosen))
+    return chosen
 
 
 def _verified(blob: BlobRef, shards: dict[int, Buffer]) -> list[memoryview]:

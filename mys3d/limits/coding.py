@@ -51,6 +51,9 @@ suspect_blobs_max: Final = 1000  # Blobs with a wrong shard that a node remember
 suspect_retry_seconds_min: Final = 5.0  # The first wait before such a blob is checked again. Each further one doubles.
 suspect_retry_seconds_max: Final = 600.0  # The longest of these waits.
 rescan_seconds_max: Final = 600.0  # The longest wait before a partition is scanned again for blobs that failed.
+shard_reads_at_once_max: Final = 32  # Shards of one directory that are verified in one switch to a thread.
+# Groups of blobs that are rebuilt at once: one is read while the other is computed. More would compete for the GIL.
+shard_rebuilds_max: Final = 2
 shard_lookups_blobs: Final = 8  # Blobs whose shards repair looks up or verifies before other tasks get their turn.
 shard_status_seconds: Final = 0.5  # How often the progress of the repair of shards is summed up for the status.
 shard_report_seconds: Final = 1.0  # The shortest time between two reports of the partitions that a node has received.

@@ -81,6 +81,12 @@ class Shards(ShardHolder, Protocol):
         cancellation, `room` may still be written to."""
         ...
 
+    async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], bytes | memoryview]:
+        """Whole verified shards by blob and number, with one step for each directory. The caller bounds the memory.
+
+        Any may be left out if one is missing, damaged or cannot be read now, and `read` finds out which."""
+        ...
+
     def holds(self, at: ShardAt) -> bool: ...
 
     def records_of(self, digest: Digest) -> list[StoredShard]:
@@ -151,6 +157,9 @@ class NoShards:
 
     async def join(self, digest: Digest, room: memoryview) -> bool:
         return False
+
+    async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], bytes | memoryview]:
+        return {}
 
     def holds(self, at: ShardAt) -> bool:
         return False

@@ -126,6 +126,14 @@ class MemoryShards:
                 nursery.start_soon(fill, number)
         return not nursery.cancel_scope.cancel_called and digest_of(room) == digest
 
+    async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], bytes]:
+        found = {}
+        for name in wanted:
+            with suppress(Damaged, Unavailable):
+                if (data := await self.read(*name, 0, limits.blob_bytes_max)) is not None:
+                    found[name] = data
+        return found
+
     async def read_whole(self, digest: Digest, number: int) -> Shard | None:
         await trio.lowlevel.checkpoint()
         held = [at for each in self.directories if self.holds(at := ShardAt(digest, number, each))]

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 import pytest
 
+from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.index import NoRoom
 from mys3d.blobs.storage import NewBlob
@@ -87,6 +88,27 @@ async def test_the_numbers_of_each_blob_are_listed_by_directory(it):
     assert it.shards.numbers(partition)[it.a][name].bit_count() == len(it.shards.stored(partition, only=it.a))
     it.fail_a()
     assert list(it.shards.numbers(partition)) == [it.b]
+
+
+async def test_many_shards_are_read_at_once_and_no_damaged_one_is_among_them(it):
+    good, bad = [shard_of(2, number) for number in range(3)], shard_of(3, 0)
+    await it.shards.put([(it.a, good[0]), (it.a, good[1]), (it.b, good[2]), (it.b, bad)], 1)
+    it.damage(at(bad, it.b))
+    found = await it.shards.read_all([(each.digest, each.number) for each in (bad, ONE, *good)])
+    assert found == {(each.digest, each.number): each.data for each in good}
+
+
+async def test_one_damaged_shard_among_many_costs_only_itself(it, monkeypatch):
+    monkeypatch.setattr(limits, "shard_reads_at_once_max", 3)
+    shards = [shard_of(2, number) for number in range(7)]
+    places = [at(each, it.a) for each in shards]
+    await it.shards.put([(it.a, each) for each in shards], 1)
+    for _ in range(2):  # the second time restores the bit, and neither leaves it verified
+        for place in places:
+            it.damage(place)
+    it.damage(places[1])
+    expected = tuple(place != places[1] for place in places)
+    assert await it.shards.have(places, 1) == tuple(map(it.shards.holds, places)) == expected
 
 
 async def test_a_watched_record_is_unused_until_it_is_stored_or_confirmed_again(it):

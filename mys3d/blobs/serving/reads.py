@@ -7,7 +7,7 @@ its row still names the place that was read.
 import contextlib
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
@@ -32,6 +32,7 @@ from mys3d.ports import Bytes
 
 A = TypeVar("A")
 T = TypeVar("T")
+Record = tuple[Place, Key]
 
 log = structlog.get_logger("mys3d.blobs")
 
@@ -83,6 +84,34 @@ class Reads:
         if stop - start == place.length:
             self.verified_like(key).add(key, self._threads.monotonic())
         return data
+
+    async def read_all(self, records: Sequence[Record], seconds: float, *, keeps_bytes: bool) -> dict[Key, Bytes]:
+        """Read and verify whole records in one thread, in the order of the disk. Without `keeps_bytes` they are empty.
+
+        It ends at the first failure and quarantines nothing: `read` finds out what is wrong with those that it omits.
+        """
+
+        def read_each() -> dict[Key, Bytes]:
+            found: dict[Key, Bytes] = {}
+            with contextlib.suppress(Damaged, Unavailable):
+                for each in sorted(records):
+                    data = self.with_reader(_read_whole, each)
+                    found[each[1]] = data if keeps_bytes else b""
+            return found
+
+        try:
+            found = await self._threads.run(read_each, is_read=True, seconds=seconds)
+        except Unavailable:
+            return {}
+        now = self._threads.monotonic()
+        for key in found:
+            self.verified_like(key).add(key, now)
+        return found
+
+    def unverified(self, records: Sequence[Record]) -> list[Record]:
+        """Those that were not verified within 24 hours."""
+        now = self._threads.monotonic()
+        return [(place, key) for place, key in records if not self.verified_like(key).holds(key, now)]
 
     async def read_shard(self, key: Key, seconds: float) -> Shard | None:
         """As `read`, for a whole shard with the digests of its pieces."""
@@ -192,3 +221,8 @@ class Reads:
 
     def verified_like(self, key: Key) -> Verified:
         return self._verified_shards if is_shard(key) else self._verified
+
+
+def _read_whole(reader: Reader, wanted: Record) -> Bytes:
+    place, key = wanted
+    return reader.read_waiting(key, place, 0, place.length)

@@ -1,10 +1,11 @@
-"""Fetches the shards that this node lacks of one blob.
+"""Fetches the shards that this node lacks.
 
 A shard that exists anywhere is copied, with the digests of its pieces from when it was encoded. Any other one is
-computed from the blob, and then one decode gives all shards that this node needs of it.
+computed from the blob, and then one decode gives all shards that this node needs of it. Blobs with eight shards on this
+node are rebuilt several at a time, in one step for each disk and one for the computing.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
@@ -14,7 +15,7 @@ from mys3d import limits
 from mys3d.duties.duty import is_cut_off
 from mys3d.duties.repair.shard_backlog import Gap, OwnSlot
 from mys3d.duties.repair.throttle import Throttle
-from mys3d.engine.coding import encode
+from mys3d.engine.coding import Rebuild, encode, rebuild_all
 from mys3d.engine.shard_holders import check_pieces, holder_of
 from mys3d.engine.sources import source_of
 from mys3d.errors import Damaged, Unavailable
@@ -64,6 +65,7 @@ class ShardFetcher:
         self.throttle: Final = throttle  # the caller admits each blob
         self.unfound: Final[dict[Digest, Unfound]] = {}  # at most `limits.unfound_listed_max`
         self._ports: Final = ports
+        self._rebuilding: Final = trio.CapacityLimiter(limits.shard_rebuilds_max)
 
     async def restore(self, gap: Gap, sources: Sources, refusals: dict[DirectoryId, str]) -> Outcome:
         """Directories with a reason in `refusals` are left out, and those that fail now get one."""
@@ -71,9 +73,67 @@ class ShardFetcher:
 
     async def fetch(self, gap: Gap, sources: Sources, refusals: Mapping[DirectoryId, str]) -> Fetched:
         """The first half of `restore`."""
-        slots = [slot for slot in gap.slots if not refusals.get(slot.directory)]
-        numbers = sorted({slot.number for slot in slots})
-        return Fetched(gap, slots, *await _obtain(self._ports, gap.blob, numbers, sources, self.throttle))
+        slots = _taking(gap, refusals)
+        return Fetched(gap, slots, *await _obtain(self._ports, gap.blob, _numbers(slots), sources, self.throttle))
+
+    def groups(
+        self, gaps: Iterable[Gap], sources: Mapping[Digest, Sources], refusals: Mapping[DirectoryId, str]
+    ) -> Iterator[tuple[list[Gap], int]]:
+        """The gaps in their order, as `fetch_all` takes them, with the bytes that each group is expected to read."""
+        group, size = list[Gap](), 0
+        for gap in gaps:
+            numbers, known = _numbers(_taking(gap, refusals)), sources[gap.blob.digest]
+            is_local = bool(self._local_numbers(numbers, known))
+            room_bytes = min(limits.blob_bytes_max, self.throttle.window_bytes()) - size
+            if group and not (is_local and gap.blob.length <= room_bytes):
+                yield group, size
+                group, size = [], 0
+            if is_local:
+                group.append(gap)
+                size += gap.blob.length
+            else:
+                yield [gap], _fetched_bytes(gap.blob, numbers, known)
+        if group:
+            yield group, size
+
+    async def fetch_all(
+        self, gaps: Sequence[Gap], sources: Mapping[Digest, Sources], refusals: Mapping[DirectoryId, str]
+    ) -> list[Fetched]:
+        """As `fetch`, for a group. A blob that cannot be rebuilt with the others is fetched alone."""
+        slots = {gap.blob: _taking(gap, refusals) for gap in gaps}
+        rebuilt = await self._rebuild_here({blob: _numbers(each) for blob, each in slots.items()}, sources)
+        return [
+            Fetched(gap, slots[gap.blob], {shard.number: shard for shard in rebuilt[gap.blob]}, "")
+            if gap.blob in rebuilt
+            else await self.fetch(gap, sources[gap.blob.digest], refusals)
+            for gap in gaps
+        ]
+
+    def _local_numbers(self, wanted: Collection[int], sources: Sources) -> list[int]:
+        """Eight shards here from which to compute the wanted ones. Empty: there are too few, or all can be copied."""
+        here = sorted(number for number, nodes in sources.items() if self._ports.node in nodes)
+        is_possible = len(here) >= limits.data_shards_count and not all(map(sources.__contains__, wanted))
+        return here[: limits.data_shards_count] if is_possible else []
+
+    async def _rebuild_here(
+        self, wanted: Mapping[BlobRef, Sequence[int]], sources: Mapping[Digest, Sources]
+    ) -> dict[BlobRef, list[Shard]]:
+        local = {blob: here for blob in wanted if (here := self._local_numbers(wanted[blob], sources[blob.digest]))}
+        if not local:
+            return {}
+        await self.throttle.wait(size := sum(blob.length for blob in local))
+        began = trio.current_time()
+        async with self._rebuilding:
+            read = await self._ports.shards.read_all([(blob.digest, each) for blob in local for each in local[blob]])
+            self.throttle.fetched(size, trio.current_time() - began)
+            work = [
+                Rebuild(blob, {number: read[blob.digest, number] for number in here}, wanted[blob])
+                for blob, here in local.items()
+                if all((blob.digest, number) in read for number in here)
+            ]
+            rebuilt = await rebuild_all(work)
+        OBTAINED.add(sum(map(len, rebuilt.values())), "rebuilt")
+        return rebuilt
 
     async def store(self, fetched: Sequence[Fetched], refusals: dict[DirectoryId, str]) -> list[Outcome]:
         """The second half of `restore`, with one write to each directory."""
@@ -138,7 +198,15 @@ async def locate(ports: Ports, blobs: Sequence[BlobRef]) -> dict[Digest, Sources
     return dict(found)
 
 
-def fetched_bytes(blob: BlobRef, numbers: Collection[int], sources: Sources) -> int:
+def _taking(gap: Gap, refusals: Mapping[DirectoryId, str]) -> list[OwnSlot]:
+    return [slot for slot in gap.slots if not refusals.get(slot.directory)]
+
+
+def _numbers(slots: Iterable[OwnSlot]) -> list[int]:
+    return sorted({slot.number for slot in slots})
+
+
+def _fetched_bytes(blob: BlobRef, numbers: Collection[int], sources: Sources) -> int:
     """What the repair of these shards is expected to read."""
     return len(numbers) * shard_bytes(blob.length) if all(map(sources.__contains__, numbers)) else blob.length
 

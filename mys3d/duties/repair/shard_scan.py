@@ -4,7 +4,7 @@ A directory that is full, has failed or hangs costs one attempt in a scan, and t
 On hard disks, a repair first lists the blobs of all its partitions, and then takes them in the order of a disk.
 """
 
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from functools import partial
 from heapq import heappop, heappush
 from struct import Struct
@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.duties.cluster_load import ClusterLoad
 from mys3d.duties.repair.reference_walk import Interrupted, walk
 from mys3d.duties.repair.shard_backlog import Gap, OwnSlots, ShardBacklog, Tallies, add_gap
-from mys3d.duties.repair.shard_fetching import Fetched, Outcome, ShardFetcher, fetched_bytes, locate
+from mys3d.duties.repair.shard_fetching import Fetched, Outcome, ShardFetcher, locate
 from mys3d.engine.survey import lost_for_good
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRange, BlobRef
@@ -165,10 +165,8 @@ class ShardScan:
             self._indexed = (partition, {})
         elif self._indexed is None or self._indexed[0] != partition:
             self._indexed = (partition, await self._ports.registry.scan(partial(_held, self._ports, partition)))
-        own, bits = (
-            self._backlog.slots(partition),
-            {name: each.get(digest, 0) for name, each in self._indexed[1].items()},
-        )
+        own = self._backlog.slots(partition)
+        bits = {directory: blobs.get(digest, 0) for directory, blobs in self._indexed[1].items()}
         unlisted = [slot for slot in own.wanted if not bits.get(slot.directory, 0) >> slot.number & 1]
         absent = tuple(slot for slot in unlisted if not self._ports.shards.holds(slot.of(digest)))
         targets = (slot for slot in absent if slot in own.target) if partition in self.complete else ()
@@ -198,29 +196,32 @@ class ShardScan:
                 outcomes.append(outcome)
                 backlog.note_stored(gap.blob, [slot for slot in gap.slots if slot not in outcome.left.slots])
 
-        async def restore(gap: Gap, size: int) -> None:
+        async def restore(group: Sequence[Gap], size: int) -> None:
             try:
-                found = await fetcher.fetch(gap, sources[gap.blob.digest], refusals)
+                found = await fetcher.fetch_all(group, sources, refusals)
                 if self._is_ordered:
-                    unwritten.append(found)
+                    unwritten.extend(found)
                 else:
-                    await store([found])
+                    await store(found)
             finally:
                 fetcher.throttle.release(size)
 
-        async with trio.open_nursery() as nursery:
+        def still_taken() -> Iterator[Gap]:
             for gap in gaps:
-                numbers = {slot.number for slot in gap.slots if not refusals[slot.directory]}
-                if not numbers:
+                if all(refusals[slot.directory] for slot in gap.slots):
                     outcomes.append(Outcome(gap, gap.slots, ""))
-                    continue
+                else:
+                    yield gap
+
+        async with trio.open_nursery() as nursery:
+            for group, size in fetcher.groups(still_taken(), sources, refusals):
                 try:
                     await self._pause()
                 except (Interrupted, Unavailable) as error:  # the fetches that have begun are finished
                     stop = error
                     break
-                await fetcher.throttle.admit(size := fetched_bytes(gap.blob, numbers, sources[gap.blob.digest]))
-                nursery.start_soon(restore, gap, size)
+                await fetcher.throttle.admit(size)
+                nursery.start_soon(restore, group, size)
         places = {gap.blob: place for place, gap in enumerate(gaps)}
         await store(sorted(unwritten, key=lambda each: places[each.gap.blob]))
         if stop is not None:

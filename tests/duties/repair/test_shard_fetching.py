@@ -1,11 +1,15 @@
 """A shard is copied if it exists, and else rebuilt."""
 
+import pytest
 import trio
 from msgspec.structs import replace
 
+from mys3d import limits
 from mys3d.duties.repair.shard_backlog import Gap, OwnSlot
 from mys3d.duties.repair.shard_fetching import OBTAINED, ShardFetcher, locate
 from mys3d.duties.repair.throttle import Throttle
+from mys3d.model.digest import piece_digests
+from mys3d.model.shards import ShardAt
 from mys3d.registry.commands import ChangeSettings
 from tests.coding import content, directory_id
 from tests.duties.coded_grid import coded_grid, shards_of, wipe
@@ -48,3 +52,44 @@ async def test_without_eight_shards_those_that_exist_are_saved_and_a_copy_gives_
     assert (len(outcome.left.slots), copied) == (4, 4) and outcome.failure
     await grid.hold(content(0)[1], [1])
     assert (await restore(grid, blob, keys))[0].left.slots == ()
+
+
+async def rebuild_together(grid, blobs, monkeypatch):
+    """Rebuild the shards of the first disk as one group. Returns the blobs that had to be fetched alone."""
+    ports, lost, alone = grid[0].ports, dict(shards_of(grid, 0)), []
+    wipe(grid, 0)
+    fetcher = ShardFetcher(ports, Throttle(ports))
+    monkeypatch.setattr(fetcher.throttle, "window_bytes", lambda: limits.repair_bytes_max)
+    monkeypatch.setattr(
+        fetcher, "fetch", lambda gap, *rest, real=fetcher.fetch: alone.append(gap.blob) or real(gap, *rest)
+    )
+    slots = {blob: tuple(OwnSlot(n, directory_id(0)) for digest, n in lost if digest == blob.digest) for blob in blobs}
+    sources = await locate(ports, blobs)
+    ((group, size),) = fetcher.groups([Gap(blob, slots[blob]) for blob in blobs], sources, {})
+    assert size == sum(blob.length for blob in blobs)
+    await fetcher.store(await fetcher.fetch_all(group, sources, {}), {})
+    assert shards_of(grid, 0) == lost
+    return alone
+
+
+@pytest.mark.parametrize("fault", ["none", "damaged", "wrong"])
+async def test_a_bad_shard_costs_only_its_blob_the_place_in_the_group(make_grid, autojump_clock, monkeypatch, fault):
+    grid, blobs = await coded_grid(make_grid, 4)
+    held = shards_of(grid, 0, 1)
+    name = min(each for each in held if each[0] == blobs[1].digest)
+    if fault == "damaged":
+        grid[0].blobs.shards.damage(ShardAt(*name, directory_id(0, 1)))
+    elif fault == "wrong":
+        data = bytes(len(held[name].data))
+        held[name] = replace(held[name], data=data, pieces=piece_digests([data], len(data)))
+    assert await rebuild_together(grid, blobs, monkeypatch) == ([] if fault == "none" else [blobs[1]])
+
+
+async def test_a_group_fits_into_the_window_and_has_no_blob_that_needs_other_nodes(make_grid, monkeypatch):
+    grid, blobs = await coded_grid(make_grid, 4, blobs_count=5)
+    ports = grid[0].ports
+    fetcher, sources = ShardFetcher(ports, Throttle(ports)), await locate(ports, blobs)
+    monkeypatch.setattr(fetcher.throttle, "window_bytes", lambda: 2 * blobs[0].length)
+    sources[blobs[3].digest] = {}
+    gaps = [Gap(blob, (OwnSlot(20, directory_id(0)),)) for blob in blobs]
+    assert [group for group, _ in fetcher.groups(gaps, sources, {})] == [gaps[:2], gaps[2:3], gaps[3:4], gaps[4:]]
