@@ -58,7 +58,10 @@ class Verdicts:
         return Verdict(True)
 
     async def ready(self) -> Verdict:
-        if self.stopping.is_set() or self.is_departing():
+        return Verdict(False, (Trouble.STOPPING,)) if self.is_departing() else await self._is_current()
+
+    async def _is_current(self) -> Verdict:
+        if self.stopping.is_set():
             return Verdict(False, (Trouble.STOPPING,))
         if not self.begun.is_set():
             return Verdict(False, (Trouble.STARTING,))
@@ -91,7 +94,7 @@ class Verdicts:
         return Verdict(verdict.is_safe, verdict.reasons)
 
     async def drained(self) -> Verdict:
-        ready = await self.ready()  # so the rows are current
+        ready = await self._is_current()
         if not ready.is_well:
             return ready
         view = self.ports.registry.view()

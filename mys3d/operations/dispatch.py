@@ -342,8 +342,8 @@ async def _document(operation: str, field: Field, payload: Payload, held: Reserv
         raise S3Error(field.place.malformed, error.record or error.message) from error
 
 
-# A new connection may lead to another node, where the retry can succeed although this one is cut off.
-_RETRY: Final = ((b"retry-after", b"1"), (b"connection", b"close"))
+_RETRY: Final = ((b"retry-after", b"1"),)
+_RETRY_ELSEWHERE: Final = (*_RETRY, (b"connection", b"close"))  # a load balancer then chooses a node again
 
 
 def headers_of(error: S3Error) -> tuple[tuple[bytes, bytes], ...]:
@@ -351,7 +351,8 @@ def headers_of(error: S3Error) -> tuple[tuple[bytes, bytes], ...]:
     if error.code == "InvalidRange":
         return ((b"content-range", f"bytes */{error.fields['ActualObjectSize']}".encode()),)
     if errors.status_of(error) == 503:
-        return _RETRY
+        may_be_cut_off = error.record is not None and error.record.is_a("s3.unavailable", "s3.unknown-outcome")
+        return _RETRY_ELSEWHERE if may_be_cut_off else _RETRY
     return tuple((name.encode(), value.encode()) for name, value in error.headers)
 
 

@@ -61,7 +61,9 @@ async def test_a_stopping_node_is_not_ready(verdicts: Verdicts) -> None:
 
 
 async def test_a_node_that_is_about_to_leave_is_not_ready(verdicts: Verdicts) -> None:
-    assert (await replace(verdicts, is_departing=lambda: True).ready()).reasons == (Trouble.STOPPING,)
+    departing = replace(verdicts, is_departing=lambda: True)
+    assert (await departing.ready()).reasons == (Trouble.STOPPING,)
+    assert (await departing.drained()).is_well
 
 
 async def test_a_node_is_ready_once_it_has_what_its_clients_expect(verdicts: Verdicts) -> None:

@@ -161,6 +161,7 @@ async def test_every_failure_has_its_answer(
     found = await broken("GET", "/photos/k")
     assert (found.status, found.code, found.headers.get("retry-after")) == (status, code, retry)
     assert "fault of ours" not in found.body.decode()
+    assert ("connection" in found.headers) == isinstance(failure, Unavailable | OutcomeUnknown)
     head = await broken("HEAD", "/photos/k")
     assert (head.status, head.body) == (status, b"")
 
