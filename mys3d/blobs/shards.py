@@ -131,7 +131,7 @@ class StoreShards:
         return await self._joiner.join(digest, room, list(filter(None, records)))
 
     async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], Bytes]:
-        """The disks are read in parallel, and one that has stalled is left out."""
+        """The disks are read in parallel, and one that stalls is left out: other shards may do as well."""
         self._directories.requests_count += 1
         names = {shard_key(digest, number): (digest, number) for digest, number in wanted}
         await load_everywhere(self._directories.each, list(names))
@@ -143,7 +143,8 @@ class StoreShards:
         found: dict[tuple[Digest, int], Bytes] = {}
 
         async def read(directory: BlobDirectory) -> None:
-            seconds = directory.threads.patience_seconds()
+            is_resting = directory.threads.spindle.is_resting()
+            seconds = directory.threads.patience_seconds() if is_resting else limits.disk_stalled_seconds
             records = await directory.reads.read_all(shares[directory.reads], seconds, keeps_bytes=True)
             found.update((names[key], data) for key, data in records.items())
 

@@ -3,14 +3,17 @@
 import errno
 import gc
 import shutil
+import threading
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 
 import pytest
+import trio
 
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.index import NoRoom
+from mys3d.blobs.reader import Reader
 from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.volume import Volume
 from mys3d.erasure.shards import encode
@@ -276,3 +279,28 @@ async def test_a_rebuilt_index_does_not_bring_back_a_wrong_shard(machine):
     shutil.rmtree(directory.folder / "index")
     async with machine.started("a") as blobs:
         assert [await blobs.shards.read_whole(each.digest, 0) for each in (before, ONE, after)] == [before, None, after]
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_a_disk_that_stalls_amid_many_shards_keeps_what_it_has_verified(machine, monkeypatch, is_cancelled):
+    async with machine.started("ab") as blobs:
+        directory, shards = blobs.directories[0], [shard_of(2, number) for number in range(3)]
+        await blobs.shards.put([(directory.name, each) for each in shards], 1)
+        keys = [record.shard_key(each.digest, each.number) for each in shards]
+        for key in keys:
+            directory.reads.verified_like(key).discard(key)
+        real, token, goes_on = Reader.read_waiting, trio.lowlevel.current_trio_token(), threading.Event()
+
+        def read(reader, key, *rest):
+            if key == keys[1]:
+                token.run_sync_soon(scope.cancel if is_cancelled else directory.threads._abandon_calls)
+                goes_on.wait()
+            return real(reader, key, *rest)
+
+        monkeypatch.setattr(Reader, "read_waiting", read)
+        with trio.CancelScope() as scope:
+            assert list(await blobs.shards.read_all([(each.digest, each.number) for each in shards])) == [
+                (shards[0].digest, 0)
+            ]
+        goes_on.set()
+        assert [key for _, key in directory.reads.unverified([(None, key) for key in keys])] == keys[1:]

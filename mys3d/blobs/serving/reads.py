@@ -88,25 +88,28 @@ class Reads:
     async def read_all(self, records: Sequence[Record], seconds: float, *, keeps_bytes: bool) -> dict[Key, Bytes]:
         """Read and verify whole records in one thread, in the order of the disk. Without `keeps_bytes` they are empty.
 
-        It ends at the first failure and quarantines nothing: `read` finds out what is wrong with those that it omits.
+        It ends at the first failure, or after `seconds`, and quarantines nothing: `read` finds out what is wrong with
+        those that it omits. What was read counts as verified even if the caller is cancelled.
         """
+        found: dict[Key, Bytes] = {}
+        unread = deque(sorted(records))
 
-        def read_each() -> dict[Key, Bytes]:
-            found: dict[Key, Bytes] = {}
+        def read_each() -> None:
             with contextlib.suppress(Damaged, Unavailable):
-                for each in sorted(records):
+                while not is_abandoned and unread:
+                    each = unread.popleft()
                     data = self.with_reader(_read_whole, each)
                     found[each[1]] = data if keeps_bytes else b""
-            return found
 
+        is_abandoned = False
         try:
-            found = await self._threads.run(read_each, is_read=True, seconds=seconds)
-        except Unavailable:
-            return {}
-        now = self._threads.monotonic()
-        for key in found:
-            self.verified_like(key).add(key, now)
-        return found
+            with contextlib.suppress(Unavailable):
+                await self._threads.run(read_each, is_read=True, seconds=seconds)
+        finally:
+            is_abandoned, done, now = True, dict(found), self._threads.monotonic()
+            for key in done:
+                self.verified_like(key).add(key, now)
+        return done
 
     def unverified(self, records: Sequence[Record]) -> list[Record]:
         """Those that were not verified within 24 hours."""

@@ -38,7 +38,20 @@ FAILED: Final = Counter(
     "mys3d_shard_repair_failures_total", "Attempts to restore the shards of a blob that failed, and are repeated."
 )
 
-Sources = Mapping[int, Sequence[NodeId]]  # the nodes that have a record of each shard of one blob
+
+class Sources(NamedTuple):
+    """Where the shards of one blob are."""
+
+    nodes: dict[int, list[NodeId]]  # that have a record of each shard, even on a disk that is out of service
+    local: set[int]  # the shards in this node's directories in service
+
+    def has_all(self, numbers: Iterable[int]) -> bool:
+        return all(map(self.nodes.__contains__, numbers))
+
+    def to_compute(self, wanted: Iterable[int]) -> list[int]:
+        """Eight local shards from which to compute the wanted ones. Empty: there are too few, or all can be copied."""
+        is_possible = len(self.local) >= limits.data_shards_count and not self.has_all(wanted)
+        return sorted(self.local)[: limits.data_shards_count] if is_possible else []
 
 
 class Outcome(NamedTuple):
@@ -83,7 +96,7 @@ class ShardFetcher:
         group, size = list[Gap](), 0
         for gap in gaps:
             numbers, known = _numbers(_taking(gap, refusals)), sources[gap.blob.digest]
-            is_local = bool(self._local_numbers(numbers, known))
+            is_local = bool(known.to_compute(numbers))
             room_bytes = min(limits.blob_bytes_max, self.throttle.window_bytes()) - size
             if group and not (is_local and gap.blob.length <= room_bytes):
                 yield group, size
@@ -109,16 +122,10 @@ class ShardFetcher:
             for gap in gaps
         ]
 
-    def _local_numbers(self, wanted: Collection[int], sources: Sources) -> list[int]:
-        """Eight shards here from which to compute the wanted ones. Empty: there are too few, or all can be copied."""
-        here = sorted(number for number, nodes in sources.items() if self._ports.node in nodes)
-        is_possible = len(here) >= limits.data_shards_count and not all(map(sources.__contains__, wanted))
-        return here[: limits.data_shards_count] if is_possible else []
-
     async def _rebuild_here(
         self, wanted: Mapping[BlobRef, Sequence[int]], sources: Mapping[Digest, Sources]
     ) -> dict[BlobRef, list[Shard]]:
-        local = {blob: here for blob in wanted if (here := self._local_numbers(wanted[blob], sources[blob.digest]))}
+        local = {blob: here for blob in wanted if (here := sources[blob.digest].to_compute(wanted[blob]))}
         if not local:
             return {}
         await self.throttle.wait(size := sum(blob.length for blob in local))
@@ -190,12 +197,14 @@ async def locate(ports: Ports, blobs: Sequence[BlobRef]) -> dict[Digest, Sources
     members = [each.id for each in queries.members(ports.registry.view()) if not each.is_witness]
     nodes = sorted((node for node in members if is_within_reach(ports, node)), key=lambda node: node != ports.node)
     answers, _ = await ask_all(nodes, lambda node: holder_of(ports, node).find(digests))
-    found: dict[Digest, dict[int, list[NodeId]]] = {digest: {} for digest in digests}
+    found = {digest: Sources({}, set()) for digest in digests}
     for node in nodes:
         for each in answers.get(node, ()):
             if each.state is not CopyState.DAMAGED and each.at.digest in found:
-                found[each.at.digest].setdefault(each.at.number, []).append(node)
-    return dict(found)
+                found[each.at.digest].nodes.setdefault(each.at.number, []).append(node)
+                if node == ports.node and each.state is CopyState.GOOD:
+                    found[each.at.digest].local.add(each.at.number)
+    return found
 
 
 def _taking(gap: Gap, refusals: Mapping[DirectoryId, str]) -> list[OwnSlot]:
@@ -208,7 +217,7 @@ def _numbers(slots: Iterable[OwnSlot]) -> list[int]:
 
 def _fetched_bytes(blob: BlobRef, numbers: Collection[int], sources: Sources) -> int:
     """What the repair of these shards is expected to read."""
-    return len(numbers) * shard_bytes(blob.length) if all(map(sources.__contains__, numbers)) else blob.length
+    return len(numbers) * shard_bytes(blob.length) if sources.has_all(numbers) else blob.length
 
 
 async def _obtain(
@@ -216,7 +225,7 @@ async def _obtain(
 ) -> tuple[dict[int, Shard], str]:
     """Those of these shards that can be had, verified, and why the others cannot."""
     shards: dict[int, Shard] = {}
-    are_all_found = all(map(sources.__contains__, numbers))
+    are_all_found = sources.has_all(numbers)
     if are_all_found:
         shards = await _copy(ports, blob, numbers, sources, throttle)
     try:
@@ -239,7 +248,7 @@ async def _copy(
 ) -> dict[int, Shard]:
     shards, size = {}, shard_bytes(blob.length)
     for number in numbers:
-        for node in sources.get(number, ()):
+        for node in sources.nodes.get(number, ()):
             await throttle.wait(size)
             began = trio.current_time()
             with suppress(Unavailable, Damaged):  # another node has it, or it is rebuilt

@@ -8,6 +8,7 @@ from mys3d import limits
 from mys3d.duties.repair.shard_backlog import Gap, OwnSlot
 from mys3d.duties.repair.shard_fetching import OBTAINED, ShardFetcher, locate
 from mys3d.duties.repair.throttle import Throttle
+from mys3d.model.copies import CopyState
 from mys3d.model.digest import piece_digests
 from mys3d.model.shards import ShardAt
 from mys3d.registry.commands import ChangeSettings
@@ -90,6 +91,18 @@ async def test_a_group_fits_into_the_window_and_has_no_blob_that_needs_other_nod
     ports = grid[0].ports
     fetcher, sources = ShardFetcher(ports, Throttle(ports)), await locate(ports, blobs)
     monkeypatch.setattr(fetcher.throttle, "window_bytes", lambda: 2 * blobs[0].length)
-    sources[blobs[3].digest] = {}
+    sources[blobs[3].digest].local.clear()
     gaps = [Gap(blob, (OwnSlot(20, directory_id(0)),)) for blob in blobs]
     assert [group for group, _ in fetcher.groups(gaps, sources, {})] == [gaps[:2], gaps[2:3], gaps[3:4], gaps[4:]]
+
+
+async def test_shards_on_a_disk_that_is_out_of_service_are_sources_but_no_group_counts_on_them(make_grid, monkeypatch):
+    grid, (blob,) = await coded_grid(make_grid, 4, blobs_count=1)
+    found = await grid[0].blobs.shards.find([blob.digest])
+
+    async def find(digests):
+        return (replace(found[0], state=CopyState.UNREADABLE), *found[1:])
+
+    monkeypatch.setattr(grid[0].blobs.shards, "find", find)
+    sources = (await locate(grid[0].ports, [blob]))[blob.digest]
+    assert (sources.has_all([0]), sources.to_compute([20])) == (True, list(range(1, 9)))
