@@ -63,7 +63,7 @@ def test_from_a_dead_node_and_a_new_one_down_to_a_single_node_nothing_is_lost(to
         with joined(cluster, "n4", port + 30, tmp_path / "n4"):
             held = lambda: {n["name"]: n["disk"]["blobs_count"] for n in cluster.status()["nodes"]}.get("n4", 0)  # noqa: E731
             tools.eventually(held, 60, "the new node holds blobs", 0.3)
-            tools.eventually(lambda: is_settled(cluster, "n1", "n2", "n3", "n4"), 60, "a layout without n3", 0.3)
+            tools.eventually(lambda: not cluster.status()["layout"]["in_transition"], 60, "a layout with n4", 0.3)
             done("replace", "n3")
             tools.eventually(lambda: is_settled(cluster, "n1", "n2", "n4"), 60, "n3 is replaced", 0.3)
             assert held() >= OBJECTS_COUNT
