@@ -11,6 +11,7 @@ time that a function or a coroutine begins or resumes. System calls are those th
 import argparse
 import json
 import os
+import secrets
 import signal
 import statistics
 import sys
@@ -30,7 +31,7 @@ from mys3d.bench.connection import Connection, Request
 from mys3d.bench.load import Bounds, run
 from mys3d.bench.measure import CpuMeter
 from mys3d.bench.run import order_of
-from mys3d.bench.sign import Signer
+from mys3d.bench.sign import Keys, Signer
 from mys3d.bench.sizes import parse_size
 from mys3d.bench.target import Target
 from mys3d.bench.workload import make_bucket
@@ -64,12 +65,13 @@ class Machine:
         self._folder: Final = folder
         self._counts: Final = folder / "counts.json" if is_counted else None
         self._stack: Final = ExitStack()
+        self._keys: Final = Keys("bench", secrets.token_hex(20))
 
     def start(self) -> None:
         folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory(dir=self._folder)))
         launch = self._launch = Launch("mys3d", sys.executable, folder, self._stack)
         launch.environment.update(PYTHONPATH=str(self.checkout), MYS3D_STATE=str(self._folder / "state"))
-        port, keys = launch.port(), launch.keys
+        port, keys = launch.port(), self._keys
         program = [str(ROOT / "bench" / "counted_node.py"), str(self._counts)] if self._counts else ["-m", "mys3d"]
         launch.serve(
             "n1", "-P", *program, "server", f"--address={HOST}:{port}", *map(str, self.disks),
