@@ -12,7 +12,7 @@ from mys3d import limits
 from mys3d.api.pipeline import Exchange
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
-from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused, message_of
+from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused, message_of, own_message_of
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName
@@ -101,6 +101,11 @@ class HttpExchange(Exchange[Response]):
             return None
 
 
+# This node may be cut off, and a load balancer chooses a node for each connection. Under load a new one only costs more.
+_CLOSE: Final = ("connection", "close")
+_OVERLOAD: Final = ("engine.buffers-busy", "requests.cpu-busy", "requests.worker-busy")
+
+
 def failure_of(request: Request, error: Exception) -> S3Error:
     """Log an error that is not the caller's, and return what the caller is told."""
     match error:
@@ -109,10 +114,11 @@ def failure_of(request: Request, error: Exception) -> S3Error:
             return S3Error("SlowDown", Message("s3.writes-paused", cause=message_of(error)))
         case Unavailable():
             log.warning("unavailable", request=request.id, why=str(error))
-            return S3Error("SlowDown", Message("s3.unavailable"))
+            refusal = S3Error("SlowDown", Message("s3.unavailable"))
+            return refusal if own_message_of(error).is_a(*_OVERLOAD) else refusal.with_headers(_CLOSE)
         case OutcomeUnknown():
             log.warning("outcome unknown", request=request.id, operation=error.operation_id.hex())
-            return S3Error("ServiceUnavailable", Message("s3.unknown-outcome"))
+            return S3Error("ServiceUnavailable", Message("s3.unknown-outcome")).with_headers(_CLOSE)
         case Damaged():
             log.error("damaged", request=request.id, why=str(error))
             return S3Error("ServiceUnavailable", Message("s3.unreadable"))

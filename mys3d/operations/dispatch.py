@@ -343,17 +343,14 @@ async def _document(operation: str, field: Field, payload: Payload, held: Reserv
 
 
 _RETRY: Final = ((b"retry-after", b"1"),)
-_RETRY_ELSEWHERE: Final = (*_RETRY, (b"connection", b"close"))  # a load balancer then chooses a node again
 
 
 def headers_of(error: S3Error) -> tuple[tuple[bytes, bytes], ...]:
     """The headers that belong to an error."""
     if error.code == "InvalidRange":
         return ((b"content-range", f"bytes */{error.fields['ActualObjectSize']}".encode()),)
-    if errors.status_of(error) == 503:
-        may_be_cut_off = error.record is not None and error.record.is_a("s3.unavailable", "s3.unknown-outcome")
-        return _RETRY_ELSEWHERE if may_be_cut_off else _RETRY
-    return tuple((name.encode(), value.encode()) for name, value in error.headers)
+    own = tuple((name.encode(), value.encode()) for name, value in error.headers)
+    return (*_RETRY, *own) if errors.status_of(error) == 503 else own
 
 
 # What S3 tells with a code, where it is in the request. The rest is known where the error arises.

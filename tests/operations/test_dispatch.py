@@ -9,6 +9,7 @@ from trio.testing import MockClock
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.operations.dispatch import explained, in_room
 from mys3d.policy import decide
 from mys3d.policy.decide import Effect, Finding, Resource
@@ -401,3 +402,9 @@ async def test_the_bucket_of_a_request_is_looked_up_once(bucket: Any, monkeypatc
         names.clear()
         await bucket(method, url, body, headers)
         assert (url, names) == (url, ["photos"])
+
+
+async def test_a_busy_node_keeps_its_connections(bucket: Any, with_ports: Any) -> None:
+    busy = Failing(bucket.services.ports.registry, Unavailable(Message("requests.cpu-busy", seconds=5)))
+    found = await with_ports(bucket, registry=busy)("GET", "/photos/k")
+    assert (found.status, found.headers.get("connection")) == (503, None)
