@@ -134,8 +134,8 @@ class StoreShards:
         """The disks are read in parallel, and one that stalls is left out: other shards may do as well."""
         self._directories.requests_count += 1
         names = {shard_key(digest, number): (digest, number) for digest, number in wanted}
-        await load_everywhere(self._directories.each, list(names))
         directories = [directory for directory in self._directories.each if not directory.is_stalled()]
+        await load_everywhere(directories, list(names))
         shares: dict[Reads, list[Record]] = {}
         for key in names:
             if (first := _first_record(directories, key)) is not None:
@@ -143,7 +143,7 @@ class StoreShards:
         found: dict[tuple[Digest, int], Bytes] = {}
 
         async def read(directory: BlobDirectory) -> None:
-            is_resting = directory.threads.spindle.is_resting()
+            is_resting = directory.threads.spindle.is_resting(limits.lookup_pause_seconds)
             seconds = directory.threads.patience_seconds() if is_resting else limits.disk_stalled_seconds
             records = await directory.reads.read_all(shares[directory.reads], seconds, keeps_bytes=True)
             found.update((names[key], data) for key, data in records.items())

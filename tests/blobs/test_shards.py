@@ -290,10 +290,19 @@ async def test_a_disk_that_stalls_amid_many_shards_keeps_what_it_has_verified(ma
         for key in keys:
             directory.reads.verified_like(key).discard(key)
         real, token, goes_on = Reader.read_waiting, trio.lowlevel.current_trio_token(), threading.Event()
+        begun, patience, stalled_seconds = [], [], limits.disk_hung_seconds / 2
+        monkeypatch.setattr(limits, "disk_stalled_seconds", stalled_seconds)
+        monkeypatch.setattr(directory.threads.spindle, "can_sleep", False)
+
+        def reach_the_deadline():
+            (wait,) = directory.threads._waits
+            patience.append(wait.deadline - trio.current_time())
+            wait.deadline = trio.current_time()
 
         def read(reader, key, *rest):
+            begun.append(key)
             if key == keys[1]:
-                token.run_sync_soon(scope.cancel if is_cancelled else directory.threads._abandon_calls)
+                token.run_sync_soon(scope.cancel if is_cancelled else reach_the_deadline)
                 goes_on.wait()
             return real(reader, key, *rest)
 
@@ -304,3 +313,5 @@ async def test_a_disk_that_stalls_amid_many_shards_keeps_what_it_has_verified(ma
             ]
         goes_on.set()
         assert [key for _, key in directory.reads.unverified([(None, key) for key in keys])] == keys[1:]
+        assert is_cancelled or patience[0] <= stalled_seconds
+    assert begun == keys[:2], "the thread has stopped after the record that it was reading"
