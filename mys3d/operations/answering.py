@@ -101,7 +101,7 @@ class HttpExchange(Exchange[Response]):
             return None
 
 
-# This node may be cut off, and a load balancer chooses a node for each connection. Under load a new one only costs more.
+# This node may be cut off, and a load balancer chooses a node for each connection. Under load that would not help.
 _CLOSE: Final = ("connection", "close")
 _OVERLOAD: Final = ("engine.buffers-busy", "requests.cpu-busy", "requests.worker-busy")
 
