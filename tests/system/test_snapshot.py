@@ -63,13 +63,17 @@ def compare(cluster: Any) -> None:
     rows, generations = {}, {}
     stores = {name: GenerationStore(cluster.data / name / "registry") for name in cluster.names}
     last, term = max(applied(store.reader()) for store in stores.values())
+    # A stopping node commits the time, and another may have ended before it has applied that.
+    left_out = (keys.NOW, keys.OUTCOMES) if any(applied(each.reader())[0] < last for each in stores.values()) else ()
     for name, store in stores.items():
         generations[name] = store.generation
         assert violations(store.reader()) == []
         caught_up = Overlay(store.reader())
         for index in range(applied(caught_up)[0] + 1, last + 1):  # of leaders elected while the nodes were stopping
             apply_noop(caught_up, index, term)
-        rows[name] = dict(caught_up.scan(keys.APPLIED + b"\xff", b"\xff"))
+        rows[name] = {
+            key: row for key, row in caught_up.scan(keys.APPLIED + b"\xff", b"\xff") if key[:1] not in left_out
+        }
         store.close()
         sizes = [path.stat().st_size for path in (cluster.data / name / "journal").glob("*.log")]
         assert sum(sizes) < 400 * 1024, f"{name}: {sizes}"
