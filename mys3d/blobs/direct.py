@@ -18,7 +18,7 @@ from typing import Final
 import structlog
 
 from mys3d import limits
-from mys3d.blobs.volume import DiskCalls, Volume, write_all
+from mys3d.blobs.volume import DiskCalls, Volume, between, write_all
 from mys3d.ports import Buffer
 
 log = structlog.get_logger("mys3d.blobs")
@@ -54,9 +54,9 @@ class Appender:
         """The direct write comes first: the kernel would flush dirty pages that share a large folio with its range."""
         start = -offset % self._block_bytes
         stop = size - (offset + size) % self._block_bytes
-        stop = start + self._write_blocks(target, _between(pieces, start, stop), offset + start)
-        write_all(self._calls, target.fd, _between(pieces, 0, start), offset)
-        write_all(self._calls, target.fd, _between(pieces, stop, size), offset + stop)
+        stop = start + self._write_blocks(target, between(pieces, start, stop), offset + start)
+        write_all(self._calls, target.fd, between(pieces, 0, start), offset)
+        write_all(self._calls, target.fd, between(pieces, stop, size), offset + stop)
 
     def _write_blocks(self, target: Volume, pieces: Sequence[memoryview], offset: int) -> int:
         """Write whole blocks directly. Return how many bytes were written, which may be fewer. Raises OSError."""
@@ -124,13 +124,3 @@ def _aligned_buffer() -> memoryview:
         with contextlib.suppress(OSError):  # this kernel has no transparent huge pages
             memory.madvise(mmap.MADV_HUGEPAGE)
     return memoryview(memory)
-
-
-def _between(pieces: Sequence[Buffer], start: int, stop: int) -> list[memoryview]:
-    """Bytes [start, stop) of the concatenated pieces."""
-    views, position = [], 0
-    for piece in pieces:
-        if view := memoryview(piece)[max(0, start - position) : max(0, stop - position)]:
-            views.append(view)
-        position += len(piece)
-    return views

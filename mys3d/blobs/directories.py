@@ -388,11 +388,11 @@ class BlobDirectories:
         found = self.hardware.space(path)
         may_get_mirror = self.uses_tiers and devices.SSD in self._classes and devices.HDD in self._classes
         if (self.mirrors_count > 1 or may_get_mirror) and not found.is_shared:
-            found = replace(found, is_shared=True)
+            found = msgspec.structs.replace(found, is_shared=True)
         if self.hardware.capacity_bytes is None:
             return found
         held_bytes = sum(directory.index.held_bytes for directory in self.each if directory.offline is None)
-        return replace(found, spare_bytes=self.hardware.capacity_bytes - held_bytes)
+        return msgspec.structs.replace(found, spare_bytes=self.hardware.capacity_bytes - held_bytes)
 
     def _on_damage(self, directory: BlobDirectory, key: Key) -> None:
         """Take a directory with many damaged records offline if the others can take its place. Otherwise it stays in

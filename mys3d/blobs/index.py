@@ -246,15 +246,16 @@ class Index:
                 raise
             return True
 
-    def forget(self, key: Key) -> Place | None:
-        """Delete the row of a blob, held or quarantined; return its place. A crash before `flush` undoes this."""
+    def forget(self, *keys: Key) -> dict[Key, Place]:
+        """Delete rows, held or quarantined, and return their places. A crash before `flush` undoes this."""
         with self._lock:
-            change = self._change()
-            place = change.row(key)
-            if place is not None:
+            places = {key: place for key in keys if (place := self._row(key)) is not None}
+            change = _Change(places.get, self._uses, self.blobs_count, self.shards)
+            for key in places:
                 change.put(key, None)
+            if places:
                 self._write(change, self.position)
-            return place
+            return places
 
     def flush(self) -> None:
         """Write the rows in memory to disk, so that a crash loses none of them."""

@@ -1,9 +1,10 @@
-"""Read a whole blob from its local data shards and verify it, all in one thread.
+"""Read a whole blob from its local data shards and verify it, in at most one thread.
 
 Invariant: the bytes count only if they match the digest of the blob, so the digests of their pieces are not needed.
-Shards that are not in the page cache are requested from all disks before the first is waited for, so the disks work in
-parallel. Where that request may do nothing, or when no thread for joins is free, each disk is read in a thread of its
-own. A failure here does not say which shard is bad: the caller then reads them one by one.
+A small blob in the page cache is read on the event loop, as a copy is. Shards that are not cached are requested from
+all disks before the first is waited for, so the disks work in parallel. Where that request may do nothing, or when no
+thread for joins is free, each disk is read in a thread of its own. A failure here does not say which shard is bad: the
+caller then reads them one by one.
 Source: docs/decisions/0110-fewer-passes-over-coded-bytes.md.
 """
 
@@ -17,7 +18,7 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs.index import Place
-from mys3d.blobs.reader import Part, Reader
+from mys3d.blobs.reader import Part, Reader, Run, runs_of
 from mys3d.blobs.record import Malformed, shard_key
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import Digest, digest_of
@@ -33,17 +34,17 @@ class Disk(Protocol):
     """What a join needs of a directory."""
 
     @property
-    def prefetches(self) -> bool:
-        """As `Reader.prefetches`."""
+    def reader(self) -> Reader:
+        """Only for calls that do not wait."""
 
-    def with_reader(self, read: Callable[[Reader, Part], T], part: Part, /) -> T:
+    def with_reader(self, read: Callable[[Reader, Run], T], run: Run, /) -> T:
         """Call `read` in the present thread. Raises Unavailable if the directory is closed."""
 
     async def read_in_thread(self, read: Callable[[], None], /) -> None:
         """Call `read` in a thread for the reads of this directory, which a cancellation leaves behind."""
 
 
-_Parts = Sequence[tuple[Disk, Part]]
+_Runs = Sequence[tuple[Disk, Run]]
 
 
 class Joiner:
@@ -57,51 +58,59 @@ class Joiner:
         size = shard_bytes(len(room))
         if [place.length for _, place in records] != [size] * limits.data_shards_count:
             return False
-        parts = [
-            (disk, (shard_key(digest, number), place, room[number * size : (number + 1) * size]))
-            for number, (disk, place) in enumerate(records)
-        ]
-        with PatientTimeout(limits.disk_hung_seconds), suppress(*_FAILURES):
-            found = None
-            if self._threads.available_tokens and _all_prefetch(parts):
-                found = await trio.to_thread.run_sync(
-                    _fill_and_hash, room, parts, limiter=self._threads, abandon_on_cancel=True
-                )
-            if found is None and await _fill_by_disk(parts):
-                found = await trio.to_thread.run_sync(digest_of, room)
-            return found == digest
+        parts: dict[Disk, list[Part]] = {}
+        for number, (disk, place) in enumerate(records):
+            part = shard_key(digest, number), place, room[number * size : (number + 1) * size]
+            parts.setdefault(disk, []).append(part)
+        runs = [(disk, run) for disk, own in parts.items() for run in runs_of(own)]
+        with suppress(*_FAILURES):
+            if len(room) <= limits.hash_batch_bytes and _all_prefetch(runs):
+                runs = list(dropwhile(lambda each: each[0].reader.fill_cached(each[1]), runs))
+            return (await self._read_and_hash(room, runs) if runs else digest_of(room)) == digest
         return False
 
+    async def _read_and_hash(self, room: memoryview, runs: _Runs) -> Digest | None:
+        """None: a disk has failed or hangs."""
+        found = None
+        with PatientTimeout(limits.disk_hung_seconds):
+            if self._threads.available_tokens and _all_prefetch(runs):
+                found = await trio.to_thread.run_sync(
+                    _fill_and_hash, room, runs, limiter=self._threads, abandon_on_cancel=True
+                )
+            if found is None and await _fill_by_disk(runs):
+                found = await trio.to_thread.run_sync(digest_of, room)
+        return found
 
-def _fill_and_hash(room: memoryview, parts: _Parts) -> Digest | None:
+
+def _fill_and_hash(room: memoryview, runs: _Runs) -> Digest | None:
     """None: the first read of a file system has shown that it may not prefetch."""
-    uncached = list(dropwhile(lambda each: each[0].with_reader(Reader.fill_cached, each[1]), parts))
+    uncached = list(dropwhile(lambda each: each[0].with_reader(Reader.fill_cached, each[1]), runs))
     if not _all_prefetch(uncached):
         return None
     _fill(uncached)
     return digest_of(room)
 
 
-async def _fill_by_disk(parts: _Parts) -> bool:
+async def _fill_by_disk(runs: _Runs) -> bool:
     """False: a disk has failed."""
 
     async def fill(disk: Disk) -> None:
         try:
-            await disk.read_in_thread(partial(_fill, [each for each in parts if each[0] is disk]))
+            await disk.read_in_thread(partial(_fill, [each for each in runs if each[0] is disk]))
         except _FAILURES:
             nursery.cancel_scope.cancel()
 
     async with trio.open_nursery() as nursery:
-        for disk in dict.fromkeys(disk for disk, _ in parts):
+        for disk in dict.fromkeys(disk for disk, _ in runs):
             nursery.start_soon(fill, disk)
     return not nursery.cancel_scope.cancel_called
 
 
-def _fill(parts: _Parts) -> None:
+def _fill(runs: _Runs) -> None:
     for step in (Reader.prefetch, Reader.fill_unverified):
-        for disk, part in parts:
-            disk.with_reader(step, part)
+        for disk, run in runs:
+            disk.with_reader(step, run)
 
 
-def _all_prefetch(parts: _Parts) -> bool:
-    return all(disk.prefetches for disk, _ in parts)
+def _all_prefetch(runs: _Runs) -> bool:
+    return all(disk.reader.prefetches for disk, _ in runs)

@@ -4,14 +4,18 @@ Invariant: a location is only a hint. The reader verifies what it finds there.
 """
 
 from collections.abc import Awaitable, Callable, Collection, Iterable
+from itertools import filterfalse
 from typing import Final, TypeVar
 
+from mys3d import limits
 from mys3d.blobs.directories import BlobDirectories
+from mys3d.blobs.index import Place
 from mys3d.blobs.outside import Location
 from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import Digest
+from mys3d.model.shards import Slots
 
 T = TypeVar("T")
 
@@ -22,6 +26,24 @@ def likely(directories: BlobDirectories, digest: Digest) -> list[BlobDirectory]:
         return directories.each
     order = sorted(directories.lineup().order(digest), key=BlobDirectory.is_stalled)
     return order + [directory for directory in directories.each if directory not in order]
+
+
+def first_record(directories: Iterable[BlobDirectory], key: Key) -> tuple[BlobDirectory, Place] | None:
+    return next(((each, place) for each in directories if (place := each.lookups.find(key)) is not None), None)
+
+
+def planned_data_shards(
+    directories: Iterable[BlobDirectory], digest: Digest, slots: Slots
+) -> list[tuple[BlobDirectory, Place]] | None:
+    """The data shards of a blob in order, with one lookup each. None: one is not held where the plan has it, or its
+    disk may have to spin up for the lookup."""
+    named, found = {directory.name: directory for directory in directories}, list[tuple[BlobDirectory, Place]]()
+    for number, slot in enumerate(slots[: limits.data_shards_count]):
+        directory, key = named.get(slot.place.directory), shard_key(digest, number)
+        if directory is None or directory.lookups.may_wait([key]) or (place := directory.lookups.find(key)) is None:
+            return None
+        found.append((directory, place))
+    return found if len(found) == limits.data_shards_count else None
 
 
 async def read_first(
@@ -63,11 +85,14 @@ class Locations:
     def locate_shard(self, digest: Digest, number: int) -> Location | None:
         """Return where another process can read a held shard, under the key `record.shard_key(digest, number)`."""
         self._directories.requests_count += 1
-        key = shard_key(digest, number)
-        for directory in sorted(self._directories.each, key=BlobDirectory.is_stalled):
-            if (place := directory.lookups.find(key)) is not None:
-                return bytes(directory.folder), place
-        return None
+        found = first_record(sorted(self._directories.each, key=BlobDirectory.is_stalled), shard_key(digest, number))
+        return None if found is None else (bytes(found[0].folder), found[1])
+
+    def locate_planned(self, digest: Digest, slots: Slots) -> list[Location] | None:
+        """As `planned_data_shards`, for another process."""
+        self._directories.requests_count += 1
+        found = planned_data_shards(filterfalse(BlobDirectory.is_stalled, self._directories.each), digest, slots)
+        return None if found is None else [(bytes(directory.folder), place) for directory, place in found]
 
     def begin_waking(self, folders: Collection[bytes]) -> None:
         """Wake the directories that another process waits for, so that this node knows of a spin-up."""

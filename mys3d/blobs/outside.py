@@ -17,7 +17,7 @@ import trio
 from mys3d import limits
 from mys3d.blobs.index import Place
 from mys3d.blobs.joining import Joiner
-from mys3d.blobs.reader import Part, Reader
+from mys3d.blobs.reader import Reader, Run
 from mys3d.blobs.record import Key, Malformed
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.volume import DiskCalls, Volume, open_volume, path_of
@@ -51,12 +51,8 @@ class _Folder(Shelf):
     def report_fault(self, cause: Message) -> None:
         """The owner decides that, when it reads the same bytes."""
 
-    @property
-    def prefetches(self) -> bool:
-        return self.reader.prefetches
-
-    def with_reader(self, read: Callable[[Reader, Part], T], part: Part, /) -> T:
-        return self.calls.run(read, self.reader, part)
+    def with_reader(self, read: Callable[[Reader, Run], T], run: Run, /) -> T:
+        return self.calls.run(read, self.reader, run)
 
     def is_stalled(self) -> bool:
         return self.calls.is_stalled()

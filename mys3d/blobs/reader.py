@@ -8,9 +8,10 @@ of the whole blob.
 import errno
 import os
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import Final, Protocol
+from operator import itemgetter
+from typing import Final, NamedTuple, Protocol
 
 from blake3 import blake3
 
@@ -18,7 +19,7 @@ from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.index import Place
 from mys3d.blobs.record import Key, RecordHeader, digest_in
-from mys3d.blobs.volume import Volume
+from mys3d.blobs.volume import Volume, between
 from mys3d.errors import Damaged
 from mys3d.messages import Message
 from mys3d.ports import Bytes
@@ -29,8 +30,34 @@ _STRETCH: Final = limits.sub_digest_bytes
 # The largest piece with its header. A piece need not begin at the start of a stretch.
 _ROOM_BYTES: Final = limits.read_piece_bytes_max + 2 * _STRETCH + record.HEADER_BYTES_MAX
 
+_SKIPPED: Final = memoryview(bytearray(4096))  # receives the headers between adjacent records, and is never read
+
 Part = tuple[Key, Place, memoryview]  # a record, and the room for its first bytes
 Span = tuple[int, int, int]  # a volume, and the bytes [start, stop) of its file
+
+
+class Run(NamedTuple):
+    """The data of records that follow each other in a volume, which one system call reads."""
+
+    key: Key  # of the first
+    volume: int
+    start: int
+    rooms: list[memoryview]
+
+
+def runs_of(parts: Iterable[Part]) -> list[Run]:
+    """For the parts of one directory. The shards of a blob were written together, so they are mostly one run."""
+    runs: list[Run] = []
+    stop = 0
+    for key, place, room in sorted(parts, key=itemgetter(1)):
+        assert len(room) <= place.length
+        start = place.offset + record.header_bytes(place.length)
+        if runs and runs[-1].volume == place.volume and 0 <= start - stop <= len(_SKIPPED):
+            runs[-1].rooms.extend((_SKIPPED[: start - stop], room))
+        else:
+            runs.append(Run(key, place.volume, start, [room]))
+        stop = start + len(room)
+    return runs
 
 
 class Volumes(Protocol):
@@ -105,20 +132,29 @@ class Reader:
         """False: `prefetch` may do nothing. A file system that supports RWF_NOWAIT reads through the page cache."""
         return self.nowait
 
-    def fill_cached(self, part: Part) -> bool:
-        """As `fill_unverified`. False: the bytes are not all in memory."""
-        with self._pinned(part) as (volume, offset):
-            return self._fill(volume, part[0], part[2], offset, _NOWAIT)
+    def fill_cached(self, run: Run) -> bool:
+        """As `fill_unverified`, without waiting for the disk. False: the bytes are not all in memory."""
+        volume = self._storage.pin_open(run.volume)
+        if volume is None:
+            return False
+        try:
+            return self._fill(volume, run.key, run.rooms, run.start, _NOWAIT)
+        finally:
+            self._storage.unpin(volume)
 
-    def prefetch(self, part: Part) -> None:
+    def prefetch(self, run: Run) -> None:
         """Have the kernel begin to read exactly these bytes. Its own read-ahead would also read the parity shards
         behind them. Runs in a thread, and raises as `fill_unverified`.
 
         LIMIT: Linux requests no more than the larger of a disk's read-ahead and its largest request. The rest waits
         for the read."""
         if hasattr(os, "posix_fadvise"):
-            with self._pinned(part) as (volume, offset), suppress(OSError):  # only a hint: the read meets the error too
-                os.posix_fadvise(volume.fd, offset, len(part[2]), os.POSIX_FADV_WILLNEED)
+            with self._pinned(run) as volume, suppress(OSError):  # only a hint: the read meets the error too
+                offset = run.start
+                for size in map(len, run.rooms):
+                    if size > len(_SKIPPED):  # less lies in the pages of the records around it
+                        os.posix_fadvise(volume.fd, offset, size, os.POSIX_FADV_WILLNEED)
+                    offset += size
 
     def read_ahead(self, spans: Sequence[Span]) -> None:
         """Bring these bytes into the page cache in the given order, and wait for the last. Runs in a thread.
@@ -137,21 +173,18 @@ class Reader:
             finally:
                 self._storage.unpin(volume)
 
-    def fill_unverified(self, part: Part) -> None:
-        """Read the first bytes of a record in a thread, for a caller to verify. Raises Damaged, Unavailable."""
-        with self._pinned(part) as (volume, offset):
-            self._fill(volume, part[0], part[2], offset, 0)
+    def fill_unverified(self, run: Run) -> None:
+        """Read the data of records in a thread, for a caller to verify. Raises Damaged, Unavailable."""
+        with self._pinned(run) as volume:
+            self._fill(volume, run.key, run.rooms, run.start, 0)
 
     @contextmanager
-    def _pinned(self, part: Part) -> Iterator[tuple[Volume, int]]:
-        """The volume of a record, and the offset of its data."""
-        key, place, room = part
-        assert len(room) <= place.length
-        volume = self._storage.pin(place.volume)
+    def _pinned(self, run: Run) -> Iterator[Volume]:
+        volume = self._storage.pin(run.volume)
         if volume is None:
-            raise Damaged(digest_in(key), found=f"volume {place.volume} is missing")
+            raise Damaged(digest_in(run.key), found=f"volume {run.volume} is missing")
         try:
-            yield volume, place.offset + record.header_bytes(place.length)
+            yield volume
         finally:
             self._storage.unpin(volume)
 
@@ -196,14 +229,14 @@ class Reader:
         head, first = record.header_bytes(place.length), start - start % _STRETCH
         if header is None and first:
             room = memoryview(bytearray(head))
-            if not self._fill(volume, key, room, place.offset, flags):
+            if not self._fill(volume, key, [room], place.offset, flags):
                 return None
             header = _parsed(room, volume, key, place)
         before = head if header is None else 0  # header and data are adjacent, and read by one call
         size = before + min(stop + -stop % _STRETCH, place.length) - first
         with self._taking:
             room = self._buffers.take(size)
-        if not self._fill(volume, key, room, place.offset + head + first - before, flags):
+        if not self._fill(volume, key, [room], place.offset + head + first - before, flags):
             return None
         if header is None:
             header, room = _parsed(room, volume, key, place), room[head:]
@@ -211,14 +244,14 @@ class Reader:
         data = room[start - first : stop - first]
         return header, data.toreadonly() if stop - start > _STRETCH else bytes(data)
 
-    def _fill(self, volume: Volume, key: Key, buffer: memoryview, offset: int, flags: int) -> bool:
-        """Fill the whole buffer. False: not all of it is in memory, or this file system does not support RWF_NOWAIT."""
-        filled = 0
+    def _fill(self, volume: Volume, key: Key, rooms: list[memoryview], offset: int, flags: int) -> bool:
+        """Fill all `rooms`. False: not all of it is in memory, or this file system does not support RWF_NOWAIT."""
+        filled, size = 0, sum(map(len, rooms))
         try:
-            while filled < len(buffer):
-                count = os.preadv(volume.fd, [buffer[filled:]], offset + filled, flags)
+            while filled < size:
+                count = os.preadv(volume.fd, between(rooms, filled, size) if filled else rooms, offset + filled, flags)
                 filled += count
-                if filled < len(buffer) and flags:
+                if filled < size and flags:
                     return False
                 if count == 0:
                     raise Damaged(digest_in(key), found=f"volume {volume.header.number} ends at {offset + filled}")

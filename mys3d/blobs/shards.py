@@ -5,8 +5,7 @@ Invariant: what `put` and `have` confirm is held, in service and touched when th
 they run. No call waits for a disk that has not answered for `limits.disk_hung_seconds`.
 """
 
-from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final, TypeVar
@@ -18,7 +17,7 @@ from mys3d.blobs import index_ranges, record
 from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
 from mys3d.blobs.joining import Joiner
-from mys3d.blobs.locations import read_first
+from mys3d.blobs.locations import first_record, planned_data_shards, read_first
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.serving.reads import Reads, Record
@@ -29,12 +28,12 @@ from mys3d.messages import Message, clauses
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, Slots
 from mys3d.ports import Bytes
 from mys3d.ports.shards import Placed, ShardNumbers, StoredShard
 
 T = TypeVar("T")
-_Record = tuple[BlobDirectory, Key]
+_Keys = Mapping[BlobDirectory, Collection[Key]]
 
 
 class StoreShards:
@@ -44,76 +43,80 @@ class StoreShards:
         self._directories: Final = directories
         self._touches: Final = directories.shard_touches
         self._joiner: Final = Joiner()
-        self._busy: Final[dict[_Record, int]] = {}  # how many calls count on each
+        self._busy: Final[dict[object, _Keys]] = {}  # what each running call counts on
         self._watched: Final[dict[object, set[ShardAt]]] = {}
 
     async def put(self, shards: Sequence[Placed], touch: GcEpoch) -> None:
         """A directory that refuses does not keep the others from getting their shards."""
-        for _, shard in shards:
+        given: dict[DirectoryId, dict[Key, Shard]] = {}
+        for name, shard in shards:
             _check(shard)
-        records = [ShardAt(shard.digest, shard.number, name) for name, shard in shards]
-        self._note_request(records, touch)
-        await self._load(records)
-        serving = self._serving()
-        refusals = [Message("blobs.not-serving", id=name) for name, _ in shards if name not in serving]
-        wanted = {(serving[name], shard_key(s.digest, s.number)): s for name, s in shards if name in serving}
-        with self._reserving(list(wanted)):
-            held = await self._confirm(list(wanted), touch)
-            shares: dict[BlobDirectory, list[Job]] = {}
-            for (directory, key), shard in wanted.items():
-                if (directory, key) not in held:
-                    shares.setdefault(directory, []).append(
-                        Job(self._new(directory, key, shard, touch), [], running=[directory])
-                    )
+            given.setdefault(name, {})[shard_key(shard.digest, shard.number)] = shard
+        self._note_request((ShardAt(shard.digest, shard.number, name) for name, shard in shards), touch)
+        serving = await self._load(given)
+        refusals = [Message("blobs.not-serving", id=name) for name in given if name not in serving]
+        wanted = {serving[name]: own for name, own in given.items() if name in serving}
+        with self._reserving(wanted):
+            is_new = not any(any(map(directory.lookups.row_of, own)) for directory, own in wanted.items())
+            held = {} if is_new else await self._confirm(wanted, touch)
+            shares = {
+                directory: [Job(blob, [], running=[directory]) for blob in self._new(directory, lacking, touch, is_new)]
+                for directory, own in wanted.items()
+                if (lacking := {key: shard for key, shard in own.items() if key not in held.get(directory, ())})
+            }
             refusals += await _write(shares)
-        lost = [directory.folder for directory, key in held if directory.lookups.find(key) is None]
+        lost = [directory.folder for directory, keys in held.items() if None in map(directory.lookups.find, keys)]
         refusals += [Message("blobs.shard-lost", path=folder) for folder in lost]
         refusals += [directory.offline for directory in shares if directory.offline is not None]
         if refusals:
             raise Unavailable(clauses(refusals))
 
-    def _new(self, directory: BlobDirectory, key: Key, shard: Shard, touch: GcEpoch) -> NewBlob:
-        """Its row keeps the touch of one that it replaces."""
-        if directory.is_writing(key):  # the row being written has the touch of another put
-            self._touches.touch(key + directory.id, touch)
-        before = directory.lookups.row_of(key)
-        newest = touch if before is None else max(touch, before.touch)
-        return NewBlob(shard.digest, (shard.data,), len(shard.data), newest, record.SHARD + shard.number, shard.pieces)
+    def _new(
+        self, directory: BlobDirectory, shards: Mapping[Key, Shard], touch: GcEpoch, has_no_rows: bool
+    ) -> list[NewBlob]:
+        """Each row keeps the touch of one that it replaces."""
+        blobs, writing = [], directory.writing()
+        for key, shard in shards.items():
+            if key in writing:  # the row being written has the touch of another put
+                self._touches.touch(key + directory.id, touch)
+            before = None if has_no_rows else directory.lookups.row_of(key)
+            newest, flags = touch if before is None else max(touch, before.touch), record.SHARD + shard.number
+            blobs.append(NewBlob(shard.digest, (shard.data,), len(shard.data), newest, flags, shard.pieces))
+        return blobs
 
     async def have(self, shards: Sequence[ShardAt], touch: GcEpoch) -> tuple[bool, ...]:
         self._note_request(shards, touch)
-        await self._load(shards)
-        serving = self._serving()
-        asked = [_record_at(at, serving) for at in shards]
-        known = [each for each in asked if each is not None]
+        asked = _by_directory(shards)
+        serving = await self._load(asked)
+        known = {serving[name]: own for name, own in asked.items() if name in serving}
         with self._reserving(known):
             held = await self._confirm(known, touch)
-        return tuple(each in held for each in asked)
+        confirmed = {known[directory][key] for directory, keys in held.items() for key in keys}
+        return tuple(map(confirmed.__contains__, shards))
 
-    async def _load(self, shards: Sequence[ShardAt]) -> None:
-        """Return when looking up these shards needs no sleeping disk."""
+    async def _load(self, keys: Mapping[DirectoryId, Collection[Key]]) -> dict[DirectoryId, BlobDirectory]:
+        """Return the directories in service, once looking up these shards needs no sleeping disk."""
         await trio.lowlevel.checkpoint()
-        serving = self._serving()
-        for directory, key in filter(None, (_record_at(at, serving) for at in shards)):
-            await load_everywhere([directory], [key])
+        for name, directory in self._serving().items():
+            if name in keys:
+                await load_everywhere([directory], list(keys[name]))
+        return self._serving()
 
-    async def _confirm(self, records: Sequence[_Record], touch: GcEpoch) -> dict[_Record, Place]:
+    async def _confirm(self, asked: _Keys, touch: GcEpoch) -> dict[BlobDirectory, set[Key]]:
         """Return those that are held and verified, and touch them. The directories are read in parallel."""
-        shares: dict[BlobDirectory, list[Record]] = {}
-        for directory, key in records:
-            if (place := directory.lookups.find(key)) is not None:
-                shares.setdefault(directory, []).append((place, key))
+        shares = {directory: share for directory, keys in asked.items() if (share := _held(directory, keys))}
         if not shares:
             return {}
-        sound: list[_Record] = []
+        sound: dict[BlobDirectory, list[Key]] = {}
         async with trio.open_nursery() as nursery:
             for directory, share in shares.items():
                 nursery.start_soon(_verify, directory, share, sound)
-        held = {(each, key): place for each, key in sound if (place := each.lookups.find(key)) is not None}
-        for (directory, key), place in held.items():
-            if touch > place.touch or directory.is_writing(key):
-                self._touches.touch(key + directory.id, touch)
-        return held
+        held = {directory: _held(directory, keys) for directory, keys in sound.items()}
+        for directory, records in held.items():
+            for place, key in records:
+                if touch > place.touch or directory.is_writing(key):
+                    self._touches.touch(key + directory.id, touch)
+        return {directory: {key for _, key in records} for directory, records in held.items()}
 
     async def read(self, digest: Digest, number: int, start: int, stop: int) -> Bytes | None:
         return await self._read(digest, number, lambda each, key, seconds: each.reads.read(key, start, stop, seconds))
@@ -121,14 +124,16 @@ class StoreShards:
     async def read_whole(self, digest: Digest, number: int) -> Shard | None:
         return await self._read(digest, number, lambda each, key, seconds: each.reads.read_shard(key, seconds))
 
-    async def join(self, digest: Digest, room: memoryview) -> bool:
-        """The disks are read in parallel, and nothing is read or hashed on the loop."""
+    async def join(self, digest: Digest, room: memoryview, slots: Slots = ()) -> bool:
+        """The disks are read in parallel."""
         self._directories.requests_count += 1
-        keys = data_shard_keys(digest)
-        await load_everywhere(self._directories.each, keys)
         directories = [directory for directory in self._directories.each if not directory.is_stalled()]
-        records = (_first_record(directories, key) for key in keys)
-        return await self._joiner.join(digest, room, list(filter(None, records)))
+        if (records := planned_data_shards(directories, digest, slots)) is None:
+            keys = data_shard_keys(digest)
+            await load_everywhere(self._directories.each, keys)
+            directories = [directory for directory in self._directories.each if not directory.is_stalled()]
+            records = list(filter(None, (first_record(directories, key) for key in keys)))
+        return await self._joiner.join(digest, room, [(directory.reads, place) for directory, place in records])
 
     async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], Bytes]:
         """The disks are read in parallel, and one that stalls is left out: other shards may do as well."""
@@ -138,8 +143,8 @@ class StoreShards:
         await load_everywhere(directories, list(names))
         shares: dict[Reads, list[Record]] = {}
         for key in names:
-            if (first := _first_record(directories, key)) is not None:
-                shares.setdefault(first[0], []).append((first[1], key))
+            if (first := first_record(directories, key)) is not None:
+                shares.setdefault(first[0].reads, []).append((first[1], key))
         found: dict[tuple[Digest, int], Bytes] = {}
 
         async def read(directory: BlobDirectory) -> None:
@@ -248,23 +253,27 @@ class StoreShards:
                     found.append((directory, read(directory.index)))
         return found
 
-    def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
-        found = _record_at(at, self._serving())
-        if found is None or found in self._busy:
-            return False
-        directory, key = found
-        if directory.is_writing(key) or directory.lookups.row_of(key) is None or self.touched(at) > touch_max:
-            return False
+    def forget(self, shards: Sequence[ShardAt], touch_max: GcEpoch) -> list[ShardAt]:
+        """Each record is judged by its own touch. Those of one directory leave its index in one batch."""
         if not self._touches.remembers(GcEpoch(touch_max + 1)):  # the caller's registry lags behind others
+            return []
+        serving, forgotten = self._serving(), list[ShardAt]()
+        for name, own in _by_directory(shards).items():
+            if name in serving and (unused := [key for key in own if self._is_unused(serving[name], key, touch_max)]):
+                forgotten += (own[key] for key in serving[name].forget(*unused))
+        return forgotten
+
+    def _is_unused(self, directory: BlobDirectory, key: Key, touch_max: GcEpoch) -> bool:
+        if directory.is_writing(key) or any(key in keys.get(directory, ()) for keys in self._busy.values()):
             return False
-        return directory.forget(key)
+        place = directory.lookups.row_of(key)
+        return place is not None and self._touch_of(directory, key, place) <= touch_max
 
     def touched(self, at: ShardAt) -> GcEpoch:
         found = _record_at(at, self._serving())
-        if found is None:
-            return GcEpoch(0)
-        directory, key = found
-        place = directory.lookups.row_of(key)
+        return GcEpoch(0) if found is None else self._touch_of(*found, found[0].lookups.row_of(found[1]))
+
+    def _touch_of(self, directory: BlobDirectory, key: Key, place: Place | None) -> GcEpoch:
         return max(GcEpoch(0 if place is None else place.touch), self._touches.epoch_of(key + directory.id))
 
     @contextmanager
@@ -282,45 +291,56 @@ class StoreShards:
     def _serving(self) -> dict[DirectoryId, BlobDirectory]:
         return {directory.name: directory for directory in self._directories.each if directory.offline is None}
 
-    def _note_request(self, shards: Sequence[ShardAt], touch: GcEpoch) -> None:
+    def _note_request(self, shards: Iterable[ShardAt], touch: GcEpoch) -> None:
         self._directories.note_request(touch)
+        asked = list(shards) if self._watched else ()
         for unused in self._watched.values():
-            unused.difference_update(shards)
+            unused.difference_update(asked)
 
     @contextmanager
-    def _reserving(self, records: Sequence[_Record]) -> Iterator[None]:
-        for each in records:
-            self._busy[each] = self._busy.get(each, 0) + 1
+    def _reserving(self, keys: _Keys) -> Iterator[None]:
+        call = object()
+        self._busy[call] = keys
         try:
             yield
         finally:
-            for each in records:
-                if count := self._busy.pop(each) - 1:
-                    self._busy[each] = count
+            del self._busy[call]
 
 
 def _check(shard: Shard) -> None:
     """Raise Unavailable for what no record can hold: it may come from another node."""
     length, piece = len(shard.data), limits.sub_digest_bytes
     is_named = len(shard.digest) == DIGEST_BYTES and 0 <= shard.number < limits.shard_numbers_count
-    has_pieces = Counter(map(len, shard.pieces)) == {DIGEST_BYTES: -(-length // piece)}
+    has_pieces = list(map(len, shard.pieces)) == [DIGEST_BYTES] * -(-length // piece)
     if not (is_named and has_pieces and piece < length <= limits.blob_bytes_max):
         found = f"number {shard.number} with {length} bytes and {len(shard.pieces)} digests"
         raise Unavailable(f"expected a shard of more than 64 KiB with a digest for each piece, found {found}")
 
 
-def _record_at(at: ShardAt, serving: dict[DirectoryId, BlobDirectory]) -> _Record | None:
+def _is_possible(at: ShardAt) -> bool:
+    return len(at.digest) == DIGEST_BYTES and 0 <= at.number < limits.shard_numbers_count
+
+
+def _record_at(at: ShardAt, serving: dict[DirectoryId, BlobDirectory]) -> tuple[BlobDirectory, Key] | None:
     """None: no such record can be held here."""
-    if at.directory not in serving or len(at.digest) != DIGEST_BYTES or not 0 <= at.number < limits.shard_numbers_count:
+    if at.directory not in serving or not _is_possible(at):
         return None
     return serving[at.directory], shard_key(at.digest, at.number)
 
 
-def _first_record(directories: Sequence[BlobDirectory], key: Key) -> tuple[Reads, Place] | None:
-    return next(((each.reads, place) for each in directories if (place := each.lookups.find(key)) is not None), None)
+def _by_directory(shards: Iterable[ShardAt]) -> dict[DirectoryId, dict[Key, ShardAt]]:
+    found: dict[DirectoryId, dict[Key, ShardAt]] = {}
+    for at in filter(_is_possible, shards):
+        found.setdefault(at.directory, {})[shard_key(at.digest, at.number)] = at
+    return found
 
 
-async def _verify(directory: BlobDirectory, records: Sequence[Record], sound: list[_Record]) -> None:
+def _held(directory: BlobDirectory, keys: Iterable[Key]) -> list[Record]:
+    find = directory.lookups.find
+    return [(place, key) for key in keys if (place := find(key)) is not None]
+
+
+async def _verify(directory: BlobDirectory, records: Sequence[Record], sound: dict[BlobDirectory, list[Key]]) -> None:
     """Add those that were verified within 24 hours, or are verified now."""
     threads, reads, failed = directory.threads, directory.reads, set[Key]()
     unverified = reads.unverified(records)
@@ -332,7 +352,7 @@ async def _verify(directory: BlobDirectory, records: Sequence[Record], sound: li
             if threads.is_hung() or not await reads.is_sound(key, threads.patience_seconds()):
                 failed.add(key)
     if not threads.is_hung() and directory.monitor.is_present():
-        sound.extend((directory, key) for _, key in records if key not in failed)
+        sound[directory] = [key for _, key in records if key not in failed]
 
 
 async def _write(shares: dict[BlobDirectory, list[Job]]) -> list[Message]:

@@ -7,17 +7,18 @@ the floor is larger than a volume, so a disk that blobs have filled can always b
 
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.disks import devices
 from mys3d.filesystem.durable import exists
 
 
-@dataclass(frozen=True, slots=True)
-class Space:
+class Space(Struct, frozen=True):
     """Bytes of one file system."""
 
     size_bytes: int

@@ -11,11 +11,11 @@ import secrets
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 import structlog
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.blobs import opening, record, volume
@@ -124,7 +124,7 @@ class VolumeStorage:
 
     @property
     def offline(self) -> Message | None:
-        return self.monitor.offline
+        return None if self.monitor.status.cause is None else self.monitor.offline
 
     def report_fault(self, cause: Message) -> None:
         self.monitor.report_fault(cause)
@@ -244,10 +244,9 @@ class VolumeStorage:
         if are_new and space.room_bytes < total:
             raise Unavailable(Message("blobs.at-capacity", path=self.folder))
 
-    def forget(self, key: Key) -> None:
-        """Delete the row of a blob; `punch_dead` or compaction frees its space. A crash before that undoes this."""
-        place = self.index.forget(key)
-        self._bury([] if place is None else [place])
+    def forget(self, *keys: Key) -> None:
+        """Delete rows; `punch_dead` or compaction frees their space. A crash before that undoes this."""
+        self._bury(list(self.index.forget(*keys).values()))
 
     def _bury(self, dead: Sequence[Place]) -> None:
         """Queue records that no row names any more for `punch_dead`."""
@@ -300,7 +299,7 @@ class VolumeStorage:
                 break
             if blob.flags != record.BLOB and not self._allows_shards:
                 self._allow_shards()
-            records.append(_encode(blob, offset, target))
+            records.append(_encode(blob, offset, size, target))
             rows.append((blob.key, Place(target.header.number, offset, blob.length, 0, blob.touch)))
             offset += size
         written_bytes = offset - target.end
@@ -351,12 +350,12 @@ def _create(folder: Path) -> None:
             sync_folder(folder.parent)
 
 
-def _encode(blob: NewBlob, offset: int, target: Volume) -> list[Buffer]:
+def _encode(blob: NewBlob, offset: int, size: int, target: Volume) -> list[Buffer]:
     """Return the buffers of one record: small ones joined, because a buffer costs more than copying 64 KiB."""
     pieces = piece_digests(blob.data, blob.length) if blob.pieces is None else blob.pieces
     header = record.encode_header(
         RecordHeader(blob.digest, blob.length, blob.flags, offset, target.end, pieces), target.header.record_key
     )
-    padding = bytes(record.record_bytes(blob.length) - len(header) - blob.length)
+    padding = bytes(size - len(header) - blob.length)
     buffers: list[Buffer] = [header, *blob.data, padding]
     return [b"".join(buffers)] if blob.length <= limits.sub_digest_bytes else buffers

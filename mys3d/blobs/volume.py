@@ -215,7 +215,7 @@ def write_all(calls: DiskCalls, fd: int, buffers: Sequence[Buffer], offset: int)
     """Write all buffers at `offset`, and continue after short writes."""
     for first in range(0, len(buffers), _BUFFERS_MAX):
         group = buffers[first : first + _BUFFERS_MAX]
-        expected = sum(len(buffer) for buffer in group)
+        expected = sum(map(len, group))
         written = calls.write(fd, group, offset)
         if written < expected:
             _write_rest(calls, fd, b"".join(group), written, offset)
@@ -228,3 +228,13 @@ def _write_rest(calls: DiskCalls, fd: int, data: bytes, written: int, offset: in
         if count == 0:
             raise OSError(f"wrote 0 of {len(data) - written} bytes")
         written += count
+
+
+def between(pieces: Sequence[Buffer], start: int, stop: int) -> list[memoryview]:
+    """Bytes [start, stop) of the concatenated pieces."""
+    views, position = [], 0
+    for piece in pieces:
+        if view := memoryview(piece)[max(0, start - position) : max(0, stop - position)]:
+            views.append(view)
+        position += len(piece)
+    return views

@@ -22,6 +22,8 @@ _KEPT: Final = frozenset(
         keys.BUCKET_NAMES,
         keys.CARRIED_QUEUE,
         keys.CLUSTER,
+        keys.CODING_STATE,
+        keys.CODING_TABLES,
         keys.COUNTERS,
         keys.USER_COUNTERS,
         keys.CREDENTIALS,

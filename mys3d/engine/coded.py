@@ -183,10 +183,14 @@ class CodedBlob:
 
     async def _join(self) -> Bytes | None:
         """None: a shard is missing, damaged or slow. Reading them one by one shows which."""
-        shards = self._ports.delegate if isinstance(self._ports, GatewayPorts) else self._ports.shards
-        room = self._ports.downloads.buffers.take(self.blob.length)
+        ports, digest = self._ports, self.blob.digest
+        room = ports.downloads.buffers.take(self.blob.length)
         with trio.move_on_after(self._sources.disk_patience_seconds()):
-            if await shards.join(self.blob.digest, room):
+            if isinstance(ports, GatewayPorts):
+                is_joined = await ports.delegate.join(digest, room)
+            else:
+                is_joined = await ports.shards.join(digest, room, self._sources.slots)
+            if is_joined:
                 return room.toreadonly()
         self._can_join = False
         return None

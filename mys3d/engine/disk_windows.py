@@ -13,8 +13,9 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.get import Stream, cut_body
+from mys3d.engine.sources import is_coded
 from mys3d.errors import Unavailable
-from mys3d.model.body import BlobRange, Body
+from mys3d.model.body import BlobRange, Body, InlineBlobs
 from mys3d.model.objects import Version
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts, Ports
 from mys3d.ports.downloads import Window
@@ -53,7 +54,8 @@ class _Windowed:
     async def __anext__(self) -> Bytes:
         if self._ready_until <= (position := self._stored(self._position)) < self._stop:
             stop = min(self._stop, position + limits.blob_bytes_max) if self._is_slow(position) else self._stop
-            until = await read_ahead(self._ports, self._body, self._size, position, stop)
+            is_joined = stop - position == self._size and await _is_one_coded_blob(self._ports, self._body)
+            until = NEVER if is_joined else await read_ahead(self._ports, self._body, self._size, position, stop)
             self._last = position, trio.current_time()
             self._ready_until = self._stop if until == NEVER else until
         piece = await anext(self._pieces)
@@ -71,6 +73,11 @@ class _Windowed:
 
     def _stored(self, position: int) -> int:
         return position * self._size // self._length
+
+
+async def _is_one_coded_blob(ports: ObjectPorts, body: Body) -> bool:
+    """A read of all of it requests its shards from all disks at once anyway (blobs/joining.py)."""
+    return isinstance(body, InlineBlobs) and len(body.blobs) == 1 and await is_coded(ports, body.blobs[0])
 
 
 async def read_ahead(ports: ObjectPorts, body: Body, size: int, position: int, stop: int) -> int:

@@ -21,7 +21,7 @@ from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
-from mys3d.model.shards import DirectoryId, FoundShard, shard_bytes
+from mys3d.model.shards import DirectoryId, FoundShard, Slots, shard_bytes
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts
 from mys3d.ports.asking import is_given_up, is_within_reach
 from mys3d.registry import queries
@@ -30,6 +30,11 @@ from mys3d.registry.members import ERASURE_CODING
 
 def may_hold_shards(member: Member) -> bool:
     return not member.is_witness and member.level >= ERASURE_CODING
+
+
+def wanted_slots(ports: ObjectPorts, digest: Digest) -> Slots:
+    plan = queries.coding_plan(ports.registry.view())
+    return () if plan is None else plan.wanted(partition_of(digest))
 
 
 async def find_shards(ports: ObjectPorts, node: NodeId, digests: Sequence[Digest]) -> list[FoundShard]:
@@ -90,8 +95,8 @@ class ShardSources:
         self._stalled: Final[set[str]] = set()  # lanes
         self._searched: Final[dict[NodeId, Message | None]] = {}  # the members that were asked, and why one failed
         self._have_all_answered = True
-        plan = queries.coding_plan(ports.registry.view())
-        for slot in () if plan is None else plan.wanted(partition_of(blob.digest)):
+        self.slots: Final = wanted_slots(ports, blob.digest)
+        for slot in self.slots:
             self._add(slot.number, slot.place.node, slot.place.directory)
 
     def is_local(self, source: Source) -> bool:

@@ -93,15 +93,19 @@ def is_coded_by_row(ports: Ports, digest: Digest) -> bool:
     return has_plan(ports) and may_be_coded(ports.registry.view(), digest)
 
 
+async def is_coded(ports: ObjectPorts, blob: BlobRef) -> bool:
+    """As `is_coded_by_row`, in any process. Raises Unavailable."""
+    if blob.length < limits.coded_bytes_min or not has_plan(ports):
+        return False
+    if isinstance(ports, GatewayPorts):
+        return await ports.delegate.is_coded(blob.digest)
+    return may_be_coded(ports.registry.view(), blob.digest)
+
+
 async def source_of(ports: ObjectPorts, blob: BlobRef, *, is_background: bool = False) -> "BlobSource":
     """Open a blob of which this node has no copy. Raises Unavailable."""
-    if blob.length < limits.coded_bytes_min or not has_plan(ports):
-        is_coded = False
-    elif isinstance(ports, GatewayPorts):
-        is_coded = await ports.delegate.is_coded(blob.digest)
-    else:
-        is_coded = is_coded_by_row(ports, blob.digest)
-    return BlobSource(ports, blob, Form.SHARDS if is_coded else Form.COPIES, is_background=is_background)
+    form = Form.SHARDS if await is_coded(ports, blob) else Form.COPIES
+    return BlobSource(ports, blob, form, is_background=is_background)
 
 
 class BlobSource:

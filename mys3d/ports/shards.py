@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, NodeId, Partition
-from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, Slots
 
 Placed = tuple[DirectoryId, Shard]
 ShardNumbers = dict[Digest, int]  # the shards of each blob in one directory: bit N stands for shard N
@@ -74,11 +74,11 @@ class ShardHolder(Protocol):
 class Shards(ShardHolder, Protocol):
     """The shards in this node's directories. `Blobs.verify`, `reclaim` and `usage` cover them too."""
 
-    async def join(self, digest: Digest, room: memoryview) -> bool:
+    async def join(self, digest: Digest, room: memoryview, slots: Slots = ()) -> bool:
         """Fill `room`, which has the length of a blob, from its data shards, and compare it with the digest.
 
-        False: a shard is missing, damaged or cannot be read now, and `read` finds out which. After that, and after a
-        cancellation, `room` may still be written to."""
+        `slots` are looked in first. False: a shard is missing, damaged or cannot be read now, and `read` finds out
+        which. After that, and after a cancellation, `room` may still be written to."""
         ...
 
     async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], bytes | memoryview]:
@@ -117,8 +117,8 @@ class Shards(ShardHolder, Protocol):
         """As `Blobs.touched`, for one record."""
         ...
 
-    def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
-        """As `Blobs.forget`, for one record."""
+    def forget(self, shards: Sequence[ShardAt], touch_max: GcEpoch) -> list[ShardAt]:
+        """As `Blobs.forget`, for each of these records. Return those that were held, and are gone."""
         ...
 
     def watching(self, shards: Sequence[ShardAt]) -> AbstractContextManager[Set[ShardAt]]:
@@ -155,7 +155,7 @@ class NoShards:
     async def quarantine(self, wrong: Fingerprinted) -> None:
         return
 
-    async def join(self, digest: Digest, room: memoryview) -> bool:
+    async def join(self, digest: Digest, room: memoryview, slots: Slots = ()) -> bool:
         return False
 
     async def read_all(self, wanted: Sequence[tuple[Digest, int]]) -> dict[tuple[Digest, int], bytes | memoryview]:
@@ -186,8 +186,8 @@ class NoShards:
     def touched(self, at: ShardAt) -> GcEpoch:
         return GcEpoch(0)
 
-    def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
-        return False
+    def forget(self, shards: Sequence[ShardAt], touch_max: GcEpoch) -> list[ShardAt]:
+        return []
 
     def watching(self, shards: Sequence[ShardAt]) -> AbstractContextManager[Set[ShardAt]]:
         return nullcontext(frozenset())

@@ -22,7 +22,7 @@ class Kernel:
             raise OSError(errno.EOPNOTSUPP, "not supported")
         if flags and len(self.calls) >= self.cached_count:
             raise BlockingIOError(errno.EAGAIN, "not in memory")
-        self.calls.append(("cached" if flags else "read", len(buffers[0]), threading.get_ident()))
+        self.calls.append(("cached" if flags else "read", sum(map(len, buffers)), threading.get_ident()))
         path = os.readlink(f"/proc/self/fd/{fd}")
         if f"/mnt/{self.hanging}/" in path:
             self.released.wait()

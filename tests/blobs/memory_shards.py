@@ -109,7 +109,7 @@ class MemoryShards:
         shard = await self.read_whole(digest, number)
         return None if shard is None else bytes(shard.data[start:stop])
 
-    async def join(self, digest: Digest, room: memoryview) -> bool:
+    async def join(self, digest: Digest, room: memoryview, slots: object = ()) -> bool:
         size = shard_bytes(len(room))
 
         async def fill(number: int) -> None:
@@ -195,7 +195,10 @@ class MemoryShards:
     def touched(self, at: ShardAt) -> GcEpoch:
         return self.touches.get(at, GcEpoch(0))
 
-    def forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
+    def forget(self, shards: Sequence[ShardAt], touch_max: GcEpoch) -> list[ShardAt]:
+        return [at for at in shards if self._forget(at, touch_max)]
+
+    def _forget(self, at: ShardAt, touch_max: GcEpoch) -> bool:
         if not self.holds(at) or self.touches.get(at, 0) > touch_max or self._newest > touch_max + 2:
             return False
         self.lose(at)

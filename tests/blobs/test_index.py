@@ -54,7 +54,7 @@ def test_a_quarantined_blob_is_not_held_and_still_stored(index: Index) -> None:
     assert index.find(A) is None
     assert index_ranges.stored(index, Partition(0x61 << 2 | 0x61 >> 6)) == [BlobRef(A, PLACE.length)]
     assert index.blobs_count == 0
-    assert index.forget(A) is not None
+    assert index.forget(A)
     assert index_ranges.stored(index, Partition(0x61 << 2 | 0x61 >> 6)) == []
 
 
@@ -156,9 +156,9 @@ def test_a_volume_is_used_by_what_is_held_in_it_and_by_what_is_quarantined(tmp_p
 
 def test_a_forgotten_blob_has_no_row_and_is_forgotten_once(index: Index) -> None:
     index.add([(A, PLACE)], Position(1, 5000))
-    assert index.forget(A) == PLACE
+    assert index.forget(A) == {A: PLACE}
     assert (index.record_of(A), index.blobs_count) == (None, 0)
-    assert index.forget(A) is None
+    assert index.forget(A) == {}
 
 
 def test_only_rows_that_name_the_old_place_are_swapped(index: Index) -> None:

@@ -10,9 +10,10 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs import record
+from mys3d.blobs.serving.lookups import Lookups
 from mys3d.blobs.store import BlobStore
 from mys3d.erasure.shards import encode
-from mys3d.model.shards import Shard, shard_bytes
+from mys3d.model.shards import Shard, ShardPlace, Slot, shard_bytes
 from tests.blobs.kernel import Kernel
 from tests.blobs.machine import until
 from tests.blobs.sharded import at, rot_shard, shard_of
@@ -48,7 +49,7 @@ async def is_joined(store: BlobStore) -> bool:
 
 
 async def abandon_a_join(store: BlobStore, kernel: Kernel) -> None:
-    """Leave its thread waiting for the second shard."""
+    """Leave its thread waiting for the second disk."""
     kernel.cached_count, kernel.hanging = 0, "b"
     async with trio.open_nursery() as nursery:
         nursery.start_soon(is_joined, store)
@@ -56,15 +57,56 @@ async def abandon_a_join(store: BlobStore, kernel: Kernel) -> None:
         nursery.cancel_scope.cancel()
 
 
-@pytest.mark.parametrize("cached_count", [0, 3, 8])
+@pytest.mark.parametrize("cached_count", [0, 3, 4])
 async def test_one_thread_requests_all_uncached_shards_before_it_waits_for_any(store, kernel, cached_count):
     kernel.cached_count = cached_count
     assert await is_joined(store)
     kinds, _, threads = zip(*kernel.calls, strict=True)
     assert list(kinds) == sorted(kinds, key=["cached", "prefetch", "read"].index)
     assert len(set(threads)) == 1 and threading.get_ident() not in threads
-    uncached_bytes = max(0, BLOB.length - cached_count * shard_bytes(BLOB.length))
-    assert sum(kernel.sizes("prefetch")) == sum(kernel.sizes("read")) == uncached_bytes
+    assert len(kernel.sizes("cached")) + len(kernel.sizes("read")) == 4, "one call for each disk"
+    assert sum(kernel.sizes("prefetch")) == max(0, BLOB.length - cached_count * 2 * shard_bytes(BLOB.length))
+
+
+@pytest.mark.parametrize("cached_count", [0, 2, 4])
+async def test_a_small_blob_needs_a_thread_only_for_what_is_not_cached(store, kernel, cached_count):
+    blob, data = content(2, limits.hash_batch_bytes)
+    shards = encode(blob, data, range(8))
+    await store.shards.put([(store.directories[each.number % 4].name, each) for each in shards], 1)
+    kernel.cached_count, room = cached_count, memoryview(bytearray(blob.length))
+    assert await store.shards.join(blob.digest, room) and room == data
+    assert [kind for kind, _, thread in kernel.calls if thread == threading.get_ident()] == ["cached"] * cached_count
+    rot_shard(store, at(shards[0], store.directories[0].name))
+    kernel.calls.clear()
+    assert not await store.shards.join(blob.digest, room)
+
+
+@pytest.mark.parametrize("order", [(4, 0), (0, None, 4), (0, 8, 4)], ids=["reversed", "apart", "around parity"])
+async def test_shards_of_one_disk_are_joined_wherever_they_lie(store, order):
+    first = store.directories[0]
+    assert store.shards.forget([at(SHARDS[number], first.name) for number in (0, 4)], 1)
+    for number in order:
+        shard = shard_of(7, 0) if number is None else encode(BLOB, DATA, [number])[0]
+        await store.shards.put([(first.name, shard)], 1)
+    assert await is_joined(store)
+
+
+async def test_a_read_that_ends_between_two_shards_is_continued(store, monkeypatch):
+    def short(fd, rooms, offset, flags=0, real=os.preadv):
+        return real(fd, [rooms[0], *(room[:7] for room in rooms[1:2])], offset)
+
+    monkeypatch.setattr(os, "preadv", short)
+    assert await is_joined(store)
+
+
+@pytest.mark.parametrize("shift", [0, 1])
+async def test_the_slots_of_the_plan_are_only_a_hint(store, monkeypatch, shift):
+    places = [ShardPlace("n1", directory.name, "", 0) for directory in store.directories]
+    slots = tuple(Slot(number, places[(number + shift) % 4]) for number in range(16))
+    asked, find = [], Lookups.find
+    monkeypatch.setattr(Lookups, "find", lambda self, key: asked.append(key) or find(self, key))
+    assert await store.shards.join(BLOB.digest, memoryview(bytearray(BLOB.length)), slots)
+    assert (len(asked) == 8) == (shift == 0)
 
 
 async def test_a_refused_prefetch_does_not_fail_the_join(store, kernel, monkeypatch):
@@ -80,7 +122,7 @@ async def test_disks_are_read_in_parallel_where_a_prefetch_may_do_nothing(store,
     kernel.has_nowait, kernel.hanging = False, "a"
     async with trio.open_nursery() as nursery:
         nursery.start_soon(is_joined, store)
-        await until(lambda: len(kernel.sizes("read")) == 7)  # all but the second shard of that disk
+        await until(lambda: len(kernel.sizes("read")) == 4)
         kernel.released.set()
     assert await is_joined(store)
 

@@ -92,7 +92,7 @@ async def test_only_the_shards_that_a_read_takes_are_read_ahead(tmp_path, lost, 
         placed = [(blobs.directories[number // 4].name, shard_of(0, number)) for number in range(12)]
         await blobs.shards.put(placed, EPOCH)
         for number in lost:
-            assert blobs.shards.forget(at(placed[number][1], placed[number][0]), EPOCH)
+            assert blobs.shards.forget([at(placed[number][1], placed[number][0])], EPOCH)
         with noting_read_ahead() as requests:
             await blobs.order.read_ahead([BlobRange(CODED, start, CODED.length)])
         assert {name: (stop - first) / RECORD_BYTES for name, [[(_, first, stop)]] in requests.items()} == counts

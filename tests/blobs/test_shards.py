@@ -153,11 +153,11 @@ async def test_each_record_has_a_touch_of_its_own(it):
     await it.shards.have([at(ONE, it.a)], 4)
     await it.shards.put([(it.b, TWO)], 4)
     records = [at(ONE, it.a), at(TWO, it.a), at(ONE, it.b), at(TWO, it.b)]
-    assert not any(it.shards.forget(each, 2) for each in records)
-    assert [it.shards.forget(each, 3) for each in records] == [False, True, True, False]
+    assert not any(it.shards.forget([each], 2) for each in records)
+    assert set(it.shards.forget(records, 3)) == set(records[1:3])
     await it.shards.have([at(ONE, it.a)], 7)
-    assert not it.shards.forget(at(TWO, it.b), 4), "a touch at 5 would have been discarded"
-    assert it.shards.forget(at(TWO, it.b), 5)
+    assert not it.shards.forget([at(TWO, it.b)], 4), "a touch at 5 would have been discarded"
+    assert it.shards.forget([at(TWO, it.b)], 5)
     assert await it.shards.read(ONE.digest, 127, 0, 1) is None
 
 
@@ -185,7 +185,7 @@ async def test_a_failed_directory_holds_and_takes_nothing(it):
     it.shards.subscribe_losses(losses.append)
     it.fail_a()
     assert losses == [None] and it.shards.records_of(ONE.digest) == []
-    assert await it.shards.have([at(ONE, it.a)], 1) == (False,) and not it.shards.forget(at(ONE, it.a), 1)
+    assert await it.shards.have([at(ONE, it.a)], 1) == (False,) and not it.shards.forget([at(ONE, it.a)], 1)
     for directory in (it.a, directory_id(9)):
         with pytest.raises(Unavailable, match="not in service"):
             await it.shards.put([(it.b, TWO), (directory, ONE)], 1)

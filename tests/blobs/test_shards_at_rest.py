@@ -130,12 +130,12 @@ async def test_compaction_keeps_shards_with_their_touch_and_a_purge_leaves_nothi
     async with open_store() as blobs:
         here = blobs.directories[0].name
         await blobs.shards.put([(here, ONE), (here, TWO)], 4)
-        assert blobs.shards.forget(at(TWO, here), 4)
+        assert blobs.shards.forget([at(TWO, here)], 4)
         assert await blobs.reclaim(purges=True) == []
     volumes = b"".join(path.read_bytes() for path in (tmp_path / "blobs").glob("*.volume"))
     assert TWO.data[:16] not in volumes and not (tmp_path / "blobs" / "00000001.volume").exists()
     async with open_store() as blobs:
-        assert await blobs.shards.read_whole(ONE.digest, 0) == ONE and not blobs.shards.forget(at(ONE, here), 3)
+        assert await blobs.shards.read_whole(ONE.digest, 0) == ONE and not blobs.shards.forget([at(ONE, here)], 3)
         assert blobs.usage().directories[0].shard_bytes == record.record_bytes(len(ONE.data))
 
 
@@ -153,7 +153,7 @@ async def test_the_scrub_finds_damage_and_the_directory_stays_in_service(machine
         assert sorted(damaged, key=lambda each: each.number) == [at(shard, here) for shard in shards[1:]]
         assert [each.is_held for each in blobs.shards.records_of(ONE.digest)] == [True, False, False, False, False]
         assert (machine.states()["a"], heard, blobs.damaged_count()) == ("", [], 0)
-        assert not any([blobs.shards.forget(each, 1) for each in damaged])  # noqa: C419 # each has to be called
+        assert not blobs.shards.forget(damaged, 1)
         assert len(blobs.shards.records_of(ONE.digest)) == 1
 
 
@@ -189,7 +189,7 @@ async def test_a_cancelled_put_is_reported_and_a_joined_one_keeps_its_touch(mach
         machine.hanging.pop("a").set()
         await until(lambda: written)
         assert written == [ONE.digest] and blobs.shards.holds(at(ONE, here))
-        assert [blobs.shards.forget(at(ONE, here), epoch) for epoch in (1, 2)] == [False, True]
+        assert [blobs.shards.forget([at(ONE, here)], epoch) for epoch in (1, 2)] == [[], [at(ONE, here)]]
 
 
 async def test_a_hung_disk_ends_a_put_and_what_the_put_counts_on_is_not_forgotten(machine):
@@ -207,10 +207,10 @@ async def test_a_hung_disk_ends_a_put_and_what_the_put_counts_on_is_not_forgotte
             await until(
                 lambda: machine.waiting and blobs.shards.holds(at(ONE, b)) and not machine.directory("b").writing()
             )
-            assert not blobs.shards.forget(at(TWO, b), 1) and not blobs.shards.forget(at(ONE, b), 1)
+            assert not blobs.shards.forget([at(TWO, b)], 1) and not blobs.shards.forget([at(ONE, b)], 1)
             machine.now += limits.disk_hung_seconds
         await put()
-        assert blobs.shards.forget(at(TWO, b), 1)
+        assert blobs.shards.forget([at(TWO, b)], 1)
 
 
 async def test_a_hung_read_ends(machine, monkeypatch):
@@ -235,7 +235,7 @@ async def test_too_many_touches_protect_every_shard_of_their_partition_and_no_co
         await machine.put(1, touch=1)
         await blobs.shards.put([(here, ONE), (here, TWO), (here, idle)], 1)
         await blobs.shards.have([at(ONE, here), at(TWO, here)], 2)
-        assert not any(blobs.shards.forget(at(shard, here), 1) for shard in (ONE, TWO, idle))
+        assert not any(blobs.shards.forget([at(shard, here)], 1) for shard in (ONE, TWO, idle))
         assert blobs.forget(name_of(1), 1)
 
 
@@ -247,7 +247,7 @@ async def test_a_rebuilt_index_keeps_its_shards_touched(machine, break_index):
         break_index(machine.directory("a").storage)
         assert blobs.shards.records_of(ONE.digest) == []
         await blobs._directories.reopen_some()
-        assert heard == [None] and blobs.shards.holds(at(ONE, here)) and not blobs.shards.forget(at(ONE, here), 4)
+        assert heard == [None] and blobs.shards.holds(at(ONE, here)) and not blobs.shards.forget([at(ONE, here)], 4)
 
 
 async def test_a_full_disk_and_the_capacity_refuse_shards(machine):
@@ -281,7 +281,7 @@ async def test_a_leaving_directory_takes_shards_and_stays_until_they_are_gone(ma
         await blobs.shards.put([(here, ONE)], 1)
         assert await blobs.disks.compare([partition_of(ONE.digest)], unreferenced) == []
         assert not await blobs.disks.finish_removal(path)
-        assert blobs.shards.forget(at(ONE, here), 1) and await blobs.disks.finish_removal(path)
+        assert blobs.shards.forget([at(ONE, here)], 1) and await blobs.disks.finish_removal(path)
 
 
 async def test_a_removal_needs_no_room_for_shards_because_they_may_go_to_other_nodes(machine):

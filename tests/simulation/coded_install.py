@@ -21,7 +21,7 @@ from mys3d.erasure import shards
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
-from mys3d.model.shards import ShardAt, shard_bytes
+from mys3d.model.shards import ShardAt
 from mys3d.ports.shards import Placed
 from mys3d.registry.commands import ReportShards, SetForm
 from mys3d.runtime.buffers import Buffers
@@ -50,7 +50,7 @@ def install_coding(patches: Patches) -> None:
     for name, value in LIMITS.items():
         patches.set(limits, name, value)
     patches.set(reader, "_STRETCH", PIECE_BYTES)
-    patches.set(shards, "_buffers", Buffers(4, PIECE_BYTES, shard_bytes(limits.blob_bytes_max)))
+    patches.set(shards, "_buffers", Buffers(4, PIECE_BYTES, limits.blob_bytes_max))
     for holder, name, wrap in _WATCHED:
         patches.set(holder, name, wrap(getattr(holder, name)))
 
@@ -84,11 +84,12 @@ def _noting_answers(have: Callable[..., Awaitable[tuple[bool, ...]]]) -> Callabl
     return wrapped
 
 
-def _noting_dropped_shards(forget: Callable[..., bool]) -> Callable[..., bool]:
-    def wrapped(store: StoreShards, at: ShardAt, touch_max: GcEpoch) -> bool:
-        if was_held := forget(store, at, touch_max):
+def _noting_dropped_shards(forget: Callable[..., list[ShardAt]]) -> Callable[..., list[ShardAt]]:
+    def wrapped(store: StoreShards, asked: Sequence[ShardAt], touch_max: GcEpoch) -> list[ShardAt]:
+        dropped = forget(store, asked, touch_max)
+        for at in dropped:
             HERE.get().laws.dropped_shard(HERE.get(), at)
-        return was_held
+        return dropped
 
     return wrapped
 

@@ -259,13 +259,13 @@ def _hide_real_mounts(patches: Patches) -> None:
     patches.set(space, "_file_system_of", lambda _, mounted: (mounted[0], ""))  # no cache outlasts a seed
 
 
-def _told_of(forget: Callable[[Index, Digest], object]) -> Callable[[Index, Digest], object]:
+def _told_of(forget: Callable[..., dict[Digest, object]]) -> Callable[..., object]:
     """Report every blob that a node forgets to the checkers."""
 
-    def wrapped(index: Index, digest: Digest) -> object:
-        found = forget(index, digest)
+    def wrapped(index: Index, *digests: Digest) -> object:
+        found = forget(index, *digests)
         host = HERE.get()
-        if found is not None and host is not None:
+        for digest in found if host is not None else ():
             host.laws.forgot(host, digest)
         return found
 

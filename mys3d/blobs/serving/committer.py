@@ -36,6 +36,7 @@ class Ticket:
 class _Write:
     """A queued blob and those who wait for it."""
 
+    key: Key
     blob: NewBlob
     tickets: list[Ticket]  # empty: they were cancelled
 
@@ -95,12 +96,15 @@ class Committer:
     def begin(self, blobs: Sequence[NewBlob], on_end: Callable[[BaseException | None], None]) -> Ticket:
         """As `write`, without a task that waits: one task can write to several disks. Raises Unavailable."""
         new: list[_Write] = []
+        keys = [blob.key for blob in blobs]
         try:
-            writes = [self._waiting.get(blob.key) or self._admit(blob, new) for blob in blobs]
+            writes = [
+                self._waiting.get(key) or self._admit(key, blob, new) for key, blob in zip(keys, blobs, strict=True)
+            ]
         finally:
             if new:
                 self._queue.put(new)
-        ticket = Ticket([blob.key for blob in blobs], on_end, len(writes))
+        ticket = Ticket(keys, on_end, len(writes))
         for write in writes:
             if not write.tickets:
                 self._unattended_bytes -= write.blob.length
@@ -116,12 +120,12 @@ class Committer:
                 if not write.tickets:
                     self._unattended_bytes += write.blob.length
 
-    def _admit(self, blob: NewBlob, new: list[_Write]) -> _Write:
+    def _admit(self, key: Key, blob: NewBlob, new: list[_Write]) -> _Write:
         if len(self._waiting) >= limits.blob_puts_waiting_max:
             raise Unavailable(Message("blobs.queue-full", count=limits.blob_puts_waiting_max))
         if not new and self._unattended_bytes >= limits.unattended_bytes_max:
             raise Unavailable(Message("blobs.too-slow", bytes=self._unattended_bytes))
-        made = self._waiting[blob.key] = _Write(blob, [])
+        made = self._waiting[key] = _Write(key, blob, [])
         self._unattended_bytes += blob.length
         new.append(made)
         return made
@@ -164,10 +168,9 @@ class Committer:
 
     def _wake(self, batch: Sequence[_Write], result: outcome.Maybe[None]) -> None:
         error = result.error if isinstance(result, outcome.Error) else None
-        keys = [write.blob.key for write in batch]
-        self._on_batch(keys, error is None)
-        for key, write in zip(keys, batch, strict=True):
-            del self._waiting[key]
+        self._on_batch([write.key for write in batch], error is None)
+        for write in batch:
+            del self._waiting[write.key]
             if not write.tickets:
                 self._unattended_bytes -= write.blob.length
                 if error is not None and not isinstance(error, Unavailable):

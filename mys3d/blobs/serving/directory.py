@@ -57,7 +57,7 @@ class BlobDirectory:
         self, storage: VolumeStorage, capacity_bytes: int | None, world: World, disk: str, disk_class: str = ""
     ) -> None:
         self.storage, self.folder, self.index = storage, storage.folder, storage.index
-        self.monitor = storage.monitor
+        self.monitor, self._status = storage.monitor, storage.monitor.status
         self.id = storage.identity.directory_id
         self.name = DirectoryId(self.id.hex())  # as plans name it
         self.own_disk = disk
@@ -103,7 +103,7 @@ class BlobDirectory:
     @property
     def offline(self) -> Message | None:
         """Why it is out of service. None: it is in service."""
-        return self.monitor.offline
+        return None if self._status.cause is None else self.monitor.offline
 
     def shard_at(self, key: Key) -> ShardAt:
         return ShardAt(record.digest_in(key), record.number_in(key), self.name)
@@ -143,12 +143,12 @@ class BlobDirectory:
 
     def _note_batch(self, keys: Sequence[Key], is_durable: bool) -> None:
         """A batch that has failed in its second volume has left records in the first."""
-        now = self.world.monotonic()
-        for key in keys:
-            if is_durable:
-                self.reads.verified_like(key).add(key, now)
-            if is_durable or (not self.threads.is_closed and self.lookups.find(key) is not None):
-                self.world.on_write(record.digest_in(key))
+        if is_durable:
+            self.reads.note_verified(keys)
+        else:
+            keys = [key for key in keys if not self.threads.is_closed and self.lookups.find(key) is not None]
+        for digest in dict.fromkeys(map(record.digest_in, keys)):
+            self.world.on_write(digest)
 
     async def quarantine_wrong(self, key: Key, fingerprint: Digest, seconds: float) -> None:
         """As `ShardHolder.quarantine`. It is made durable, since no read of the record would repeat it."""
@@ -162,17 +162,18 @@ class BlobDirectory:
         async with self.freeing:
             await self.threads.run(reclaiming.keep_quarantined, self.storage, found[0], seconds=seconds)
 
-    def forget(self, key: Key) -> bool:
-        """Delete a blob. Returns whether it was held."""
-        is_held = self.lookups.find(key) is not None
-        self.reads.verified_like(key).discard(key)
+    def forget(self, *keys: Key) -> list[Key]:
+        """Delete records, and return those that were held."""
+        held = [key for key in keys if self.lookups.find(key) is not None]
+        for key in keys:
+            self.reads.verified_like(key).discard(key)
         if self.offline is not None:
-            return False
+            return []
         try:
-            self.storage.forget(key)
-        except (NoRoom, IndexLost):  # it stays held until a later attempt
-            return False
-        return is_held
+            self.storage.forget(*keys)
+        except (NoRoom, IndexLost):  # they stay held until a later attempt
+            return []
+        return held
 
 
 async def load_everywhere(directories: Sequence[BlobDirectory], keys: Sequence[Key]) -> None:

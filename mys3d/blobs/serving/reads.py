@@ -7,7 +7,7 @@ its row still names the place that was read.
 import contextlib
 import math
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
@@ -26,7 +26,7 @@ from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.verify import END, Bad, Step, verify_step
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
-from mys3d.model.digest import Digest
+from mys3d.model.digest import DIGEST_BYTES, Digest
 from mys3d.model.shards import Shard, fingerprint_of
 from mys3d.ports import Bytes
 
@@ -106,10 +106,16 @@ class Reads:
             with contextlib.suppress(Unavailable):
                 await self._threads.run(read_each, is_read=True, seconds=seconds)
         finally:
-            is_abandoned, done, now = True, dict(found), self._threads.monotonic()
-            for key in done:
-                self.verified_like(key).add(key, now)
+            is_abandoned, done = True, dict(found)
+            self.note_verified(done)
         return done
+
+    def note_verified(self, keys: Collection[Key]) -> None:
+        now = self._threads.monotonic()
+        if shards := [key for key in keys if len(key) > DIGEST_BYTES]:
+            self._verified_shards.add_all(shards, now)
+        if len(shards) < len(keys):
+            self._verified.add_all([key for key in keys if len(key) == DIGEST_BYTES], now)
 
     def unverified(self, records: Sequence[Record]) -> list[Record]:
         """Those that were not verified within 24 hours."""

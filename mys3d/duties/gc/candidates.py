@@ -137,7 +137,11 @@ class Search:
             may_have_shards = self._has_shards and (row is None or row.length >= limits.coded_bytes_min)
             is_kept = keeps_copies and row is not None and row.form is Form.COPIES
             copies = [] if is_kept else self._ports.blobs.stored(partition, digest, digest)
-            shards = self._ports.shards.stored(partition, digest, digest) if may_have_shards else []
+            if may_have_shards and row is not None and row.form is Form.SHARDS:
+                numbers = self._ports.shards.numbers(partition, digest, digest)
+                shards = self._doubtful_shards(partition, numbers, {digest: row}).get(digest, [])
+            else:
+                shards = self._ports.shards.stored(partition, digest, digest) if may_have_shards else []
             if copies or shards:
                 found += self._unwanted(partition, digest, row, copies[0].length if copies else 0, shards)
         return found

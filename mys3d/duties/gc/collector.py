@@ -326,7 +326,8 @@ class Collector:
         """Delete those of the records that were not touched lately, and return their bytes."""
         ports, touch_max = self._ports, self._touch_max()
         bytes_count = blob.copy_bytes if blob.copy_bytes and ports.blobs.forget(blob.digest, touch_max) else 0
-        bytes_count += sum(shard.length for shard in blob.shards if ports.shards.forget(shard.at, touch_max))
+        lengths = {shard.at: shard.length for shard in blob.shards}
+        bytes_count += sum(map(lengths.__getitem__, ports.shards.forget(list(lengths), touch_max))) if lengths else 0
         ports.garbage.deleted_blobs_count += bytes_count == blob.bytes_count > 0
         ports.garbage.deleted_bytes_count += bytes_count
         return bytes_count

@@ -143,6 +143,4 @@ class Emptying:
         return target != at.directory and (holds(ShardAt(at.digest, at.number, target)) or not holds(at))
 
     def _forget(self, shards: Sequence[ShardAt], unused: Set[ShardAt]) -> None:
-        for at in shards:
-            if at in unused:
-                self._ports.shards.forget(at, ANY_TOUCH)
+        self._ports.shards.forget([at for at in shards if at in unused], ANY_TOUCH)

@@ -28,7 +28,7 @@ from mys3d.engine.disk_windows import read_ahead
 from mys3d.engine.holdings import held_at, touch_shards
 from mys3d.engine.replicate import copy_to
 from mys3d.engine.scheme import want_copy
-from mys3d.engine.shard_sources import find_shards, read_shard
+from mys3d.engine.shard_sources import find_shards, read_shard, wanted_slots
 from mys3d.engine.sources import is_coded_by_row, read_here
 from mys3d.engine.survey import absent_holders
 from mys3d.model.audit import Served
@@ -113,7 +113,11 @@ class Desk(NodeSide, Lookups):
         if location is not None or blob.length < limits.coded_bytes_min:
             return location
         with suppress(RowDamaged):  # the request finds it too, and reports it
-            if is_coded_by_row(self._ports, blob.digest) and not store.lookups_may_wait(data_shard_keys(blob.digest)):
+            if not is_coded_by_row(self._ports, blob.digest):
+                return None
+            if (planned := self._locate_planned(blob.digest)) is not None:
+                return planned
+            if not store.lookups_may_wait(data_shard_keys(blob.digest)):
                 return self._locate_shards(blob.digest)
         return None
 
@@ -169,8 +173,14 @@ class Desk(NodeSide, Lookups):
             return store.locations.locate(digest)
         if not is_coded_by_row(self._ports, digest):
             return None
+        if (planned := self._locate_planned(digest)) is not None:
+            return planned
         await store.load_rows(data_shard_keys(digest))
         return self._locate_shards(digest)
+
+    def _locate_planned(self, digest: Digest) -> Coded | None:
+        found = self._parts.store.locations.locate_planned(digest, wanted_slots(self._ports, digest))
+        return None if found is None else Coded(dict(enumerate(found)))
 
     def _locate_shards(self, digest: Digest) -> Coded | None:
         """Without a row or a shard the blob may be small, and a gateway would never ask for its copy again."""

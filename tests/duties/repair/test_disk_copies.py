@@ -478,7 +478,7 @@ async def test_a_removal_waits_for_shards_and_says_so(make_grid: MakeGrid, machi
         await blobs.shards.put([(here, shard)], EPOCH)
         await blobs.disks.remove(machine.path("a"))
         await until(lambda: "still holds shards" in ports.copies.obstacle)
-        assert blobs.shards.forget(at(shard, here), EPOCH)
+        assert blobs.shards.forget([at(shard, here)], EPOCH)
         await until(lambda: len(blobs.usage().directories) == 1 and not ports.copies.obstacle)
 
 

@@ -97,7 +97,7 @@ async def test_a_whole_blob_is_hashed_once_and_not_in_pieces(gateway, monkeypatc
 
 async def test_a_wrong_shard_with_matching_pieces_is_left_out_of_a_whole_blob(gateway):
     wrong, other = gateway.shards[2], encode(*content(2), [2])[0]
-    assert gateway.store.shards.forget(wrong, GcEpoch(0))
+    assert gateway.store.shards.forget([wrong], GcEpoch(0))
     await gateway.store.shards.put([(wrong.directory, Shard(BLOB.digest, 2, other.data, other.pieces))], GcEpoch(0))
     assert await gateway.read() == DATA
     assert BLOB in gateway.ports.downloads.suspects.blobs
@@ -186,7 +186,7 @@ async def test_too_few_shards_give_an_error(gateway, monkeypatch):
 @pytest.mark.slow
 async def test_the_node_touches_shards_for_a_gateway(gateway):
     await touch_shards(gateway.ports, [BLOB], GcEpoch(1))
-    assert not any(gateway.store.shards.forget(at, GcEpoch(0)) for at in gateway.shards)
+    assert not any(gateway.store.shards.forget([at], GcEpoch(0)) for at in gateway.shards)
 
 
 async def test_a_small_blob_that_was_missing_once_is_found_when_it_is_uploaded_again(gateway):
