@@ -196,7 +196,7 @@ class RocksStore:
         for key, value in writes:
             if key in kept:
                 changed[key] = value
-            elif key[0] == members:
+            if key[0] == members:
                 self.live.members = None
             if value is None:
                 batch.delete(key)

@@ -31,6 +31,7 @@ _KEPT: Final = frozenset(
         keys.GC_EPOCH,
         keys.HOMES,
         keys.LAYOUT,
+        keys.MEMBERS,
         keys.NOW,
         keys.OPEN_LIST,
         keys.POLICIES,

@@ -130,3 +130,11 @@ def test_a_damaged_store_returns_no_cached_row(store):
     for read in (lambda: store.reader().get(keys.SETTINGS), lambda: store.reader().get_many([keys.SETTINGS])):
         with pytest.raises(StoreDamaged):
             read()
+
+
+def test_a_member_is_current_when_it_is_looked_up_and_scanned(store):
+    reader, key = store.reader(), keys.member("n1")
+    for row in (b"1", b"2", None, b"3"):
+        store.write([(key, row)])
+        assert reader.get(key) == row
+        assert list(reader.scan(*keys.stretch(keys.MEMBERS))) == ([] if row is None else [(key, row)])

@@ -8,6 +8,8 @@ import trio
 from mys3d import limits
 from mys3d.limits import KIB
 from mys3d.objects.read import open_object
+from mys3d.registry import queries
+from tests.coding import add_disks, put_coded, rotating, set_plan
 from tests.duties.repair.fake_order import FakeOrder, give_hard_disk
 from tests.grid import new_object, write
 
@@ -73,3 +75,15 @@ async def test_a_disk_that_hangs_delays_a_download_no_longer_than_a_stall(store,
     monkeypatch.setattr(store.order, "read_ahead", hang)
     with trio.fail_after(limits.disk_stalled_seconds + 0.1):
         await store.get(0, 4 * BLOB)
+
+
+@pytest.mark.parametrize(("blobs_count", "start", "is_read_ahead"), [(1, 0, False), (1, 1, True), (2, 0, True)])
+async def test_only_a_whole_object_of_one_coded_blob_needs_no_window(make_grid, blobs_count, start, is_read_ahead):
+    grid, data = await make_grid(1), random.Random(2).randbytes(2 * limits.MIB)
+    await set_plan(grid, rotating(add_disks(grid, 4), 16), 1)
+    await put_coded(grid, "coded", *(data[number:] for number in range(blobs_count)))
+    order = give_hard_disk(grid[0], FakeOrder([]))
+    version = queries.live(grid[0].ports.registry.view(), grid.bucket, "coded")
+    pieces = [piece async for piece in open_object(grid[0].ports, version).read(start, version.size)]
+    assert b"".join(pieces) == b"".join(data[number:] for number in range(blobs_count))[start:]
+    assert bool(order.ranges) == is_read_ahead
