@@ -69,11 +69,12 @@ def within(index: Index, volume: int, stretches: Sequence[tuple[int, int]]) -> l
     if not stretches:
         return []
     found: list[tuple[Key, Place]] = []
+    prefix = volume.to_bytes(4, "little")  # a full disk has millions of rows, so the others are not unpacked
     for key, row in index.scan(BLOB, AFTER_RECORDS):
-        place = Place._make(PLACE.unpack(row))
-        is_here = place.volume == volume and not place.flags & QUARANTINED
-        if is_here and any(start <= place.offset < stop for start, stop in stretches):
-            found.append((key[1:], place))
+        if row.startswith(prefix) and not row[FLAGS_AT] & QUARANTINED:
+            place = Place._make(PLACE.unpack(row))
+            if any(start <= place.offset < stop for start, stop in stretches):
+                found.append((key[1:], place))
     return found
 
 

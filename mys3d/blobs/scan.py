@@ -45,7 +45,7 @@ def scan(volume: Volume, start: int, synced_end: int, is_sealed: bool, take: Cal
     end, gaps_count, synced = start, 0, synced_end
     for header in headers(volume, start, size):
         synced = max(synced, header.synced_end)
-        if header.offset >= known and not _has_its_data(volume, header):
+        if header.offset >= known and not has_its_data(volume, header):
             continue
         gaps_count += end < min(header.offset, known)
         end = _stop(header)
@@ -113,7 +113,7 @@ def is_intact(volume: Volume, offset: int) -> bool:
     """True if the record at `offset` has its header and its data. Raises OSError, but not for a bad sector."""
     try:
         header = _header_at(_Window(volume.fd), offset, volume.header.record_key)
-        return header is not None and _has_its_data(volume, header)
+        return header is not None and has_its_data(volume, header)
     except OSError as error:
         if error.errno != errno.EIO:
             raise
@@ -160,7 +160,8 @@ def _header_within_sector(volume: Volume, offset: int) -> RecordHeader | None:
         return None
 
 
-def _has_its_data(volume: Volume, header: RecordHeader) -> bool:
+def has_its_data(volume: Volume, header: RecordHeader) -> bool:
+    """Raises OSError."""
     data = os.pread(volume.fd, header.length, header.offset + record.header_bytes(header.length))
     return header.key is None or header.matches(data)
 
@@ -172,7 +173,7 @@ def _is_punched(volume: Volume, header: RecordHeader) -> bool:
         return False
     try:
         first = os.pread(volume.fd, min(stop - start, 4096), start)
-        return not any(first) and not _has_its_data(volume, header)
+        return not any(first) and not has_its_data(volume, header)
     except OSError as error:
         if error.errno != errno.EIO:
             raise

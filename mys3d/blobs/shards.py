@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.blobs import index_ranges, record
+from mys3d.blobs import index_ranges, record, scrubbing
 from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
 from mys3d.blobs.joining import Joiner
@@ -202,6 +202,9 @@ class StoreShards:
                 if directory.offline is None or isinstance(error, IndexLost):
                     raise
         return tuple(records)
+
+    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
+        return await scrubbing.fingerprints_of(self._directories.each, digests)
 
     async def quarantine(self, wrong: Fingerprinted) -> None:
         await trio.lowlevel.checkpoint()

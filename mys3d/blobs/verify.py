@@ -4,16 +4,18 @@ Law: a round misses no blob that was held throughout. Headers lead from record t
 index says which blobs should be there. What it verifies was read from the disk during the round.
 """
 
+from bisect import bisect_left
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import index_ranges, record
-from mys3d.blobs.index import Place
+from mys3d.blobs.index import QUARANTINED, Place
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.record import Key, RecordHeader
-from mys3d.blobs.scan import headers
+from mys3d.blobs.scan import has_its_data, headers
 from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
@@ -70,9 +72,8 @@ def verify_step(
     Waits for the disk, so it runs in a thread. Raises Unavailable.
     """
     step, position = Step(), storage.index.position
-    for number in storage.volume_numbers():
-        if number < volume:
-            continue
+    numbers = storage.volume_numbers()
+    for number in numbers[bisect_left(numbers, volume) :]:
         if step.bytes_count >= bytes_max or storage.offline is not None or number > until[0]:
             step.next_volume, step.next_offset = number, 0
             return step
@@ -104,21 +105,24 @@ def _verify_volume(
         stopped: int | None = None
         earlier_bytes = reader.scrubbed_bytes if reader.scrubbed[:2] == (number, start) else 0
         began_bytes = step.bytes_count
+        unread, unread_bytes = list[RecordHeader](), 0
         _drop_cached(reader, target, start)
         for seen_count, header in enumerate(headers(target, start, end)):
             if header.offset > expected:
                 gaps.append((expected, header.offset))
-            if storage.offline is not None:
-                return header.offset
-            is_enough = step.bytes_count >= bytes_max and not _is_next_shard(header, step)
+            if step.bytes_count + unread_bytes >= bytes_max and not _is_of_same_blob(header, unread):
+                _verify_records(storage, reader, target, unread, step)  # dead ones leave room for more
+                unread, unread_bytes = [], 0
+            is_enough = step.bytes_count >= bytes_max or storage.offline is not None
             if is_enough or seen_count >= limits.headers_step_max or (number, header.offset) >= until:
                 stopped, expected = header.offset, end
                 break
             expected = header.offset + record.record_bytes(header.length)
-            if (live := live_record(storage, number, header)) is not None:
-                _verify_blob(reader, *live, step)
-            elif header.key is not None and storage.index.find(header.key) is not None:
-                step.has_met_moved = True
+            unread.append(header)
+            unread_bytes += expected - header.offset
+        _verify_records(storage, reader, target, unread, step)
+        if storage.offline is not None:
+            return start
         if expected < end:
             gaps.append((expected, end))
         _verify_indexed(storage, reader, number, gaps, step)
@@ -129,6 +133,32 @@ def _verify_volume(
         return stopped
     finally:
         storage.unpin(target)
+
+
+def _verify_records(
+    storage: VolumeStorage, reader: Reader, target: Volume, found: Sequence[RecordHeader], step: Step
+) -> None:
+    """Verify those of these records that are live, with one lookup for all. It ends early if the disk fails."""
+    keyed = [(key, header) for header in found if (key := header.key) is not None]
+    places = storage.index.records_of([key for key, _ in keyed])
+    for key, header in keyed:
+        if storage.offline is not None:
+            return
+        if (place := places[key]) is None or place.flags & QUARANTINED:
+            continue
+        if (place.volume, place.offset) != (target.header.number, header.offset):
+            step.has_met_moved = True
+        elif _is_intact_shard(target, header, place):
+            _count(key, place, step)
+        else:
+            _verify_blob(reader, key, place, step)
+
+
+def _is_intact_shard(target: Volume, header: RecordHeader, place: Place) -> bool:
+    """This uses the header that was just verified. False proves nothing: the reader finds out what is wrong."""
+    with suppress(OSError):
+        return header.flags != record.BLOB and header.length == place.length and has_its_data(target, header)
+    return False
 
 
 def _verify_indexed(
@@ -152,9 +182,9 @@ def _drop_cached(reader: Reader, target: Volume, start: int) -> None:
         target.drop_cached(first)
 
 
-def _is_next_shard(header: RecordHeader, step: Step) -> bool:
+def _is_of_same_blob(header: RecordHeader, earlier: Sequence[RecordHeader]) -> bool:
     """True for a further shard of the last blob. They are read in one step."""
-    return header.flags != record.BLOB and bool(step.shards) and record.digest_in(step.shards[-1]) == header.digest
+    return header.flags != record.BLOB and bool(earlier) and earlier[-1].digest == header.digest
 
 
 def live_record(storage: VolumeStorage, number: int, header: RecordHeader) -> tuple[Key, Place] | None:
@@ -164,11 +194,15 @@ def live_record(storage: VolumeStorage, number: int, header: RecordHeader) -> tu
     return (key, place) if (place.volume, place.offset) == (number, header.offset) else None
 
 
-def _verify_blob(reader: Reader, key: Key, place: Place, step: Step) -> None:
+def _count(key: Key, place: Place, step: Step) -> None:
     step.blobs_count += 1
     step.bytes_count += record.record_bytes(place.length)
     if record.is_shard(key):
         step.shards.append(key)
+
+
+def _verify_blob(reader: Reader, key: Key, place: Place, step: Step) -> None:
+    _count(key, place, step)
     try:
         reader.read_waiting(key, place, 0, place.length)
     except Damaged as error:

@@ -87,6 +87,12 @@ class Shards(ShardHolder, Protocol):
         Any may be left out if one is missing, damaged or cannot be read now, and `read` finds out which."""
         ...
 
+    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
+        """As `fingerprints`, for up to `limits.form_blobs_max` blobs, with one step for each directory.
+
+        Empty if a header is damaged or cannot be read now, and `fingerprints` finds out which."""
+        ...
+
     def holds(self, at: ShardAt) -> bool: ...
 
     def records_of(self, digest: Digest) -> list[StoredShard]:
@@ -151,6 +157,9 @@ class NoShards:
 
     async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
         return ()
+
+    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
+        return {}
 
     async def quarantine(self, wrong: Fingerprinted) -> None:
         return

@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from unittest.mock import patch
 
+from mys3d.blobs import verify
 from mys3d.blobs.reader import Reader
 from mys3d.model.body import BlobRef
 from tests.blobs.machine import Machine, data_of, name_of
@@ -30,7 +31,11 @@ def noting_reads() -> Iterator[dict[str, list[tuple[int, int]]]]:
             reads.setdefault(volume.path.parts[-3], []).append((place.volume, place.offset))
         return found
 
-    with patch.object(Reader, "_read", note):
+    def note_scrubbed(volume, header, real=verify.has_its_data):
+        reads.setdefault(volume.path.parts[-3], []).append((volume.header.number, header.offset))
+        return real(volume, header)
+
+    with patch.object(Reader, "_read", note), patch.object(verify, "has_its_data", note_scrubbed):
         yield reads
 
 

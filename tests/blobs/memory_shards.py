@@ -154,6 +154,9 @@ class MemoryShards:
         await trio.lowlevel.checkpoint()
         return tuple(self._fingerprinted(each.at) for each in self.records_of(digest))
 
+    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
+        return {digest: list(await self.fingerprints(digest)) for digest in digests}
+
     async def quarantine(self, wrong: Fingerprinted) -> None:
         await trio.lowlevel.checkpoint()
         if self.holds(wrong.at) and self._fingerprinted(wrong.at) == wrong:

@@ -5,6 +5,7 @@ import pytest
 from mys3d import limits
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.verify import cursor_of
+from mys3d.model.shards import ShardAt
 from mys3d.ports import Verification
 from tests.blobs.hard_disks import hard_disks, noting_reads
 from tests.blobs.machine import EPOCH, Machine, take_offline
@@ -44,6 +45,7 @@ async def test_only_hard_disks_follow_the_first_one(tmp_path, build, shape, coun
         await put_shards(blobs)
         with noting_reads() as reads:
             assert shapes(await steps_from(blobs, "")) == [shape] * count
+        assert len(reads) == 3
         assert all(len(places) == 2 * COUNT and places == sorted(set(places)) for places in reads.values())
 
 
@@ -89,3 +91,27 @@ async def test_a_cursor_of_release_0_12_continues_in_its_directory(tmp_path):
         await put_shards(blobs)
         second = sorted(directory.id for directory in blobs.directories)[1]
         assert shapes(await steps_from(blobs, cursor_of(second, 0, 0))) == [(1, 4)] * COUNT
+
+
+@pytest.mark.parametrize("in_header", [False, True])
+async def test_one_lookup_serves_a_whole_step_and_a_damaged_shard_costs_only_itself(tmp_path, monkeypatch, in_header):
+    async with Machine(tmp_path).started("a") as blobs:
+        await put_shards(blobs)
+        directory, lookups = blobs.directories[0], []
+        rot_shard(blobs, rotten := at(shard_of(2, 1), directory.name), in_header=in_header)
+        real = directory.index.records_of
+        monkeypatch.setattr(directory.index, "records_of", lambda keys: lookups.append(keys) or real(keys))
+        step = await blobs.verify("", limits.GIB)
+        assert (step.blobs_count, step.damaged_shards, len(lookups)) == (2 * COUNT, (rotten,), 1)
+        assert [each for each in step.shards if not blobs.shards.holds(each)] == [rotten]
+
+
+async def test_the_fingerprints_of_many_blobs_are_those_of_each_unless_a_header_is_damaged(tmp_path):
+    async with hard_disks(tmp_path).started("abc") as blobs:
+        await put_shards(blobs)
+        shards, digests = blobs.shards, [shard_of(seed, 0).digest for seed in range(COUNT + 1)]
+        rot_shard(blobs, rotten := ShardAt(digests[3], 2, blobs.directories[1].name), in_header=True)
+        assert (await shards.fingerprints_of(digests), shards.holds(rotten)) == ({}, True)
+        each = {digest: list(await shards.fingerprints(digest)) for digest in digests}
+        assert [len(found) for found in each.values()] == [6, 6, 6, 5, 6, 6, 0]
+        assert await shards.fingerprints_of(digests) == each

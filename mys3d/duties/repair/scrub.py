@@ -11,7 +11,6 @@ pause, and outside the window.
 
 import dataclasses
 import math
-from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -23,7 +22,7 @@ from mys3d import limits
 from mys3d.config.maintenance_window import Window
 from mys3d.duties.cluster_load import ClusterLoad
 from mys3d.duties.duty import Duty, Load, Save
-from mys3d.duties.repair.wrong_shards import blob_to_check, check_next_suspect, check_shards, seconds_to_next_suspect
+from mys3d.duties.repair.wrong_shards import check_next_suspect, check_scrubbed, seconds_to_next_suspect
 from mys3d.duties.window import closed_seconds, is_closed, window_of
 from mys3d.engine.scheme import is_lacking, scheme_of
 from mys3d.engine.shard_holders import confirmed
@@ -203,7 +202,7 @@ class Scrub:
         cursor, started = self._note.cursor, trio.current_time()
         found = await self._ports.blobs.verify(cursor, limits.scrub_step_bytes)
         VERIFIED.add(found.bytes_count)
-        wrong = await self._wrong_shards(found.shards)
+        wrong = await check_scrubbed(self._ports, found.shards)
         found = dataclasses.replace(found, damaged_shards=(*found.damaged_shards, *wrong))
         damaged_count = len(found.damaged) + len(found.damaged_shards)
         DAMAGED.add(damaged_count)
@@ -245,17 +244,6 @@ class Scrub:
         """True after the last step of a window, whose position has to outlast a restart."""
         window, rest_ms = self._window(), int(1000 * (self._rest_until - trio.current_time()))
         return window is not None and not window.is_open(self._ports.clock.now() + rest_ms + 1)
-
-    async def _wrong_shards(self, read: Sequence[ShardAt]) -> list[ShardAt]:
-        """A blob that cannot be read now does not hold up the round. It is a suspect if a wrong shard is the cause."""
-        wrong: list[ShardAt] = []
-        for at in read:
-            try:
-                if (blob := blob_to_check(self._ports, at)) is not None and blob not in self._suspects.blobs:
-                    wrong += await check_shards(self._ports, blob)
-            except Unavailable as error:
-                log.warning("shards.not_checked", blob=at.digest.hex(), why=str(error))
-        return wrong
 
     async def _finish(self) -> None:
         note = self._note

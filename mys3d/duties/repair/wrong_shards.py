@@ -5,7 +5,7 @@ finds that it still has the fingerprint that was judged. The repair of shards th
 Source: docs/decisions/0101-wrong-shards.md.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -25,7 +25,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import NodeId, Partition
-from mys3d.model.shards import DirectoryId, Fingerprinted, Form, ShardAt, fingerprint_of
+from mys3d.model.shards import DirectoryId, Fingerprinted, Form, ShardAt, Slots, fingerprint_of
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.asking import ask_all, is_given_up, is_within_reach
 from mys3d.ports.shards import CodingStatus
@@ -38,17 +38,42 @@ log = structlog.get_logger("mys3d.scrub")
 _Records = Mapping[NodeId, Sequence[Fingerprinted]]
 
 
-async def check_shards(ports: Ports, blob: BlobRef) -> list[ShardAt]:
+async def check_scrubbed(ports: Ports, read: Sequence[ShardAt]) -> list[ShardAt]:
+    """Check the blobs of shards that the scrub has read, and return their wrong shards.
+
+    A blob that cannot be read now does not hold up the round. It is a suspect if a wrong shard is the cause.
+    """
+    blobs, wrong = list[BlobRef](), list[ShardAt]()
+    try:
+        blobs = blobs_to_check(ports, read) if read else []
+    except Unavailable as error:
+        log.warning("shards.not_checked", shards=len(read), why=str(error))
+    for start in range(0, len(blobs), limits.form_blobs_max):
+        some = blobs[start : start + limits.form_blobs_max]
+        own = await ports.shards.fingerprints_of([blob.digest for blob in some])
+        for blob in some:
+            try:
+                if blob not in ports.downloads.suspects.blobs:
+                    wrong += await check_shards(ports, blob, own.get(blob.digest))
+            except Unavailable as error:
+                log.warning("shards.not_checked", blob=blob.digest.hex(), why=str(error))
+    return wrong
+
+
+async def check_shards(ports: Ports, blob: BlobRef, own: Sequence[Fingerprinted] | None = None) -> list[ShardAt]:
     """Return the wrong shards on the members that answer. The blob is a suspect until all are quarantined.
 
-    It reads the blob once, and the header of each shard. Raises Unavailable if the blob cannot be read or encoded.
+    It reads the blob once, and the header of each shard, unless `own` has those of this node.
+    Raises Unavailable if the blob cannot be read or encoded.
     """
     suspects = ports.downloads.suspects
     everyone = filter(may_hold_shards, queries.members(ports.registry.view()))
     nodes = [member.id for member in everyone if not is_given_up(ports, member.id)]
-    near = [node for node in nodes if is_within_reach(ports, node)]
+    near = [node for node in nodes if is_within_reach(ports, node) and (own is None or node != ports.node)]
     # This comes first: reading the blob may start another check, which would remove what this one should report.
     records, errors = await ask_all(near, lambda node: _fingerprints(ports, node, blob.digest))
+    if own is not None:
+        records[ports.node] = own
     for node, why in errors.items():
         log.warning("shards.not_checked", blob=blob.digest.hex(), node=node, why=why)
     wrong = await _wrong_among(blob, await read_in_background(ports, blob), records)
@@ -105,28 +130,38 @@ def with_suspects(ports: Ports, status: CodingStatus) -> CodingStatus:
     )
 
 
-def blob_to_check(ports: Ports, at: ShardAt) -> BlobRef | None:
-    """The blob of a shard that the scrub has read, if this is the one shard at which the cluster checks that blob.
+def blobs_to_check(ports: Ports, read: Sequence[ShardAt]) -> list[BlobRef]:
+    """The blobs for which the scrub has read the one shard at which the cluster checks them.
 
-    The digest chooses the slot, so the nodes share the work. The next slot stands in for one that is known not to be
-    scrubbed. Raises Unavailable.
+    One whose row cannot be read now is left out. Raises Unavailable.
     """
-    view = ports.registry.view()
+    view, shards, blobs = ports.registry.view(), set(read), list[BlobRef]()
     if (plan := queries.coding_plan(view)) is None:
-        return None
-    slots = plan.base[partition_of(at.digest)]
-    first = at.digest[-1] % len(slots)
+        return []
+    for digest in dict.fromkeys(at.digest for at in read):
+        try:
+            if _is_turn_of(ports, shards, digest, plan.base[partition_of(digest)]):
+                row = references.reference(view, digest)
+                blobs += [BlobRef(digest, row.length)] if row is not None and row.form is Form.SHARDS else []
+        except Unavailable as error:
+            log.warning("shards.not_checked", blob=digest.hex(), why=str(error))
+    return blobs
+
+
+def _is_turn_of(ports: Ports, read: Container[ShardAt], digest: Digest, slots: Slots) -> bool:
+    """The digest chooses the slot, so the nodes share the work. The next slot stands in for one that is known not to be
+    scrubbed."""
+    first = digest[-1] % len(slots)
     for slot in (*slots[first:], *slots[:first]):
         node = slot.place.node
-        if slot.of(at.digest) == at:
-            row = references.reference(view, at.digest)
-            return BlobRef(at.digest, row.length) if row is not None and row.form is Form.SHARDS else None
+        if slot.of(digest) in read:
+            return True
         if node == ports.node:
-            if ports.shards.holds(slot.of(at.digest)):
+            if ports.shards.holds(slot.of(digest)):
                 break
         elif is_within_reach(ports, node) and _knows_fingerprints(ports, node):
             break
-    return None
+    return False
 
 
 def _knows_fingerprints(ports: Ports, node: NodeId) -> bool:

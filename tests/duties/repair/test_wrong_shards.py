@@ -9,7 +9,7 @@ from mys3d.admin import calls
 from mys3d.admin.integrity.xray import xray
 from mys3d.duties.repair import wrong_shards
 from mys3d.duties.repair.scrub import Scrub
-from mys3d.duties.repair.wrong_shards import blob_to_check, check_shards, with_suspects
+from mys3d.duties.repair.wrong_shards import blobs_to_check, check_shards, with_suspects
 from mys3d.engine.get import read_blob
 from mys3d.engine.sources import source_of
 from mys3d.erasure.shards import encode
@@ -106,9 +106,29 @@ async def test_a_round_of_the_scrub_decodes_a_blob_once_and_finds_data_and_parit
     assert sum(scrub.report().healed_count for scrub in scrubs) == len(wrong)
 
 
+@pytest.mark.parametrize("are_read_together", [True, False])
+async def test_the_scrub_of_a_single_machine_finds_wrong_shards_however_their_headers_are_read(
+    make_grid, autojump_clock, nursery, monkeypatch, are_read_together
+):
+    async def nothing(_):
+        return {}
+
+    coded = await coded_on(make_grid, (4,))
+    await put_coded(coded.grid, "others", content(2)[1], content(3)[1])
+    coded.falsify(1)
+    coded.falsify(9)
+    if not are_read_together:
+        monkeypatch.setattr(coded.store(0), "fingerprints_of", nothing)
+    scrub = await start_scrub(coded.grid[0], nursery)
+    await scrub.act(ScrubAction.START)
+    await trio.sleep(30)
+    assert (absent_shards(coded.grid, coded.blob), scrub.report().found_count) == ([coded.at(1), coded.at(9)], 2)
+
+
 async def test_another_node_checks_the_blobs_of_one_that_is_down(coded, autojump_clock):
     def checking():
-        return [coded.holder(n) for n in range(12) if blob_to_check(coded.grid[coded.holder(n)].ports, coded.at(n))]
+        holders = [(coded.holder(n), coded.at(n)) for n in range(12)]
+        return [holder for holder, at in holders if blobs_to_check(coded.grid[holder].ports, [at])]
 
     (first,) = checking()
     coded.grid.network.partition(coded.grid.ids[first])
