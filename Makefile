@@ -172,6 +172,11 @@ syncs: setup ## Count the syncs of small PUTs and of idle nodes, and slow all sy
 scale: setup ## Measure how costs grow from 10^3 to 10^6 objects
 	@$(BIN)/python -m bench.scale --out $(BENCH)/scale $(ARGS)
 
+# Many runs of an hour each, and 25 GB in DIR. It ends with "Error 3" while steps are left. ARGS="--sizes 10000" is a short run.
+.PHONY: full-machine
+full-machine: setup ## Measure a machine with up to a million erasure-coded blobs in DIR, resumably (root)
+	@$(BIN)/python -u -m bench.full_machine $(or $(DIR),$(error name a directory, as in DIR=/var/tmp/full-machine)) $(ARGS)
+
 # About ten minutes and 1.5 GB of disk; ARGS="--objects 100000 --rounds 10" is a short run.
 .PHONY: bench-erasure
 bench-erasure: setup ## Measure the CPU time of the erasure code

@@ -59,18 +59,29 @@ Costs = dict[str, float]
 class Machine:
     """One node of a checkout, which can be started again on the same disks."""
 
-    def __init__(self, checkout: Path, disks: Sequence[Path], folder: Path, *, is_counted: bool) -> None:
+    def __init__(
+        self,
+        checkout: Path,
+        disks: Sequence[Path],
+        folder: Path,
+        *,
+        is_counted: bool,
+        keys: Keys | None = None,
+        variables: dict[str, str] | None = None,
+    ) -> None:
         self.disks: Final = disks
         self.checkout: Final = checkout.resolve()
         self._folder: Final = folder
         self._counts: Final = folder / "counts.json" if is_counted else None
         self._stack: Final = ExitStack()
-        self._keys: Final = Keys("bench", secrets.token_hex(20))
+        self._keys: Final = keys or Keys("bench", secrets.token_hex(20))
+        self._variables: Final = variables or {}
 
     def start(self) -> None:
         folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory(dir=self._folder)))
         launch = self._launch = Launch("mys3d", sys.executable, folder, self._stack)
         launch.environment.update(PYTHONPATH=str(self.checkout), MYS3D_STATE=str(self._folder / "state"))
+        launch.environment.update(self._variables)
         port, keys = launch.port(), self._keys
         program = [str(ROOT / "bench" / "counted_node.py"), str(self._counts)] if self._counts else ["-m", "mys3d"]
         launch.serve(

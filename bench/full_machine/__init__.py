@@ -1,0 +1,1 @@
+"""A machine with four disks and a million erasure-coded blobs. docs/develop/benchmarks.md describes the method."""
