@@ -8,20 +8,17 @@ Source: docs/decisions/0117-hard-disks-are-read-in-order.md.
 
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
 from typing import Final, NamedTuple
 
 import trio
 
 from mys3d import limits
-from mys3d.blobs.index import QUARANTINED, Place
-from mys3d.blobs.reader import Reader
-from mys3d.blobs.record import Key, digest_in, is_shard, record_bytes
+from mys3d.blobs.index import Place
+from mys3d.blobs.record import digest_in, is_shard, record_bytes
 from mys3d.blobs.serving.directory import BlobDirectory
 from mys3d.blobs.verify import END, Step, cursor_of, damaged_of, parse_cursor
-from mys3d.errors import Damaged, Unavailable
+from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
-from mys3d.model.shards import Fingerprinted, fingerprint_of
 from mys3d.ports import Verification
 
 _SEPARATOR: Final = ";"  # after the cursor of the present directory come those of later ones that have followed it
@@ -65,42 +62,6 @@ async def verify(directories: Sequence[BlobDirectory], after: str, bytes_max: in
             nursery.start_soon(follow, directory)
     begun = (directory for index, directory in enumerate(at) if not index or any(at[directory]))
     return _summed(_SEPARATOR.join(cursor_of(directory.id, *at[directory]) for directory in begun) or None, steps)
-
-
-async def fingerprints_of(
-    directories: Sequence[BlobDirectory], digests: Sequence[Digest]
-) -> dict[Digest, list[Fingerprinted]]:
-    """As `Shards.fingerprints_of`. The disks are read in parallel."""
-    shares: dict[BlobDirectory, list[Fingerprinted]] = {}
-
-    async def read(directory: BlobDirectory) -> None:
-        with suppress(Damaged, Unavailable):
-            rows = await directory.lookups.shards_of(digests)
-            held = sorted((place, key) for key, place in rows if not place.flags & QUARANTINED)
-            work, seconds = partial(_fingerprints, directory, held), directory.threads.patience_seconds()
-            shares[directory] = await directory.threads.run(work, is_read=True, seconds=seconds) if held else []
-
-    asked = list(directories)
-    async with trio.open_nursery() as nursery:
-        for directory in asked:
-            nursery.start_soon(read, directory)
-    if len(shares) < len(asked):
-        return {}
-    found: dict[Digest, list[Fingerprinted]] = {digest: [] for digest in digests}
-    for each in (each for directory in asked for each in shares[directory]):
-        found[each.at.digest].append(each)
-    return found
-
-
-def _fingerprints(directory: BlobDirectory, records: Sequence[tuple[Place, Key]]) -> list[Fingerprinted]:
-    """Runs in a thread. Raises Damaged, Unavailable."""
-
-    def read(reader: Reader, wanted: tuple[Place, Key]) -> Fingerprinted:
-        place, key = wanted
-        header, _ = reader.read_with_header(key, place, 0, 0)
-        return Fingerprinted(directory.shard_at(key), fingerprint_of(header.sub_digests))
-
-    return [directory.reads.with_reader(read, each) for each in records]
 
 
 async def _step(directory: BlobDirectory, at: _At, bytes_max: int, until: tuple[int, int] = END) -> Step:

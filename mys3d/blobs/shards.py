@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.blobs import index_ranges, record, scrubbing
+from mys3d.blobs import index_ranges, record
 from mys3d.blobs.directories import BlobDirectories
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
 from mys3d.blobs.joining import Joiner
@@ -22,15 +22,17 @@ from mys3d.blobs.record import Key, data_shard_keys, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
 from mys3d.blobs.serving.reads import Reads, Record
 from mys3d.blobs.storage import NewBlob
+from mys3d.blobs.together import read_together
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable, own_message_of
 from mys3d.messages import Message, clauses
+from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, Slots
 from mys3d.ports import Bytes
-from mys3d.ports.shards import Placed, ShardNumbers, StoredShard
+from mys3d.ports.shards import Placed, ReadTogether, ShardNumbers, StoredShard
 
 T = TypeVar("T")
 _Keys = Mapping[BlobDirectory, Collection[Key]]
@@ -203,8 +205,9 @@ class StoreShards:
                     raise
         return tuple(records)
 
-    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
-        return await scrubbing.fingerprints_of(self._directories.each, digests)
+    async def read_together(self, joined: Sequence[BlobRef], fingerprinted: Sequence[Digest] = ()) -> ReadTogether:
+        self._directories.requests_count += 1
+        return await read_together(self._directories.each, joined, fingerprinted)
 
     async def quarantine(self, wrong: Fingerprinted) -> None:
         await trio.lowlevel.checkpoint()

@@ -5,7 +5,7 @@ Source: docs/decisions/0107-one-interface-for-copies-and-shards.md.
 """
 
 from collections import Counter
-from collections.abc import Collection, Set
+from collections.abc import Collection, Sequence, Set
 from typing import Final, NamedTuple, Protocol
 
 from mys3d import limits
@@ -201,6 +201,15 @@ def is_lacking(ports: Ports, blob: BlobRef) -> bool:
     if ports.blobs.holds(blob.digest) or ports.node not in present_copy_scheme(ports).homes(partition_of(blob.digest)):
         return False
     return queries.form_of(ports.registry.view(), blob.digest) is Form.COPIES
+
+
+def with_local_shards(ports: Ports, blobs: Sequence[BlobRef]) -> list[BlobRef]:
+    """The coded blobs whose shards all belong on this node. Raises Unavailable."""
+    view = ports.registry.view()
+    if (plan := queries.coding_plan(view)) is None or plan.nodes != {ports.node}:
+        return []
+    large = (blob for blob in blobs if blob.length >= limits.coded_bytes_min)
+    return [blob for blob in large if queries.form_of(view, blob.digest) is Form.SHARDS]
 
 
 def want_copy(ports: ObjectPorts, blob: BlobRef) -> None:

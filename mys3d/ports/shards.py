@@ -14,6 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, NodeId, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, Slots
@@ -28,6 +29,11 @@ class StoredShard(NamedTuple):
     at: ShardAt
     length: int  # of the shard
     is_held: bool  # False: it is damaged
+
+
+class ReadTogether(NamedTuple):
+    blobs: dict[BlobRef, bytes | memoryview]  # verified
+    fingerprints: dict[Digest, list[Fingerprinted]]  # of all records of each blob
 
 
 class ShardHolder(Protocol):
@@ -87,10 +93,10 @@ class Shards(ShardHolder, Protocol):
         Any may be left out if one is missing, damaged or cannot be read now, and `read` finds out which."""
         ...
 
-    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
-        """As `fingerprints`, for up to `limits.form_blobs_max` blobs, with one step for each directory.
+    async def read_together(self, joined: Sequence[BlobRef], fingerprinted: Sequence[Digest] = ()) -> ReadTogether:
+        """As `join` for some blobs and `fingerprints` for some, with one step for each directory.
 
-        Empty if a header is damaged or cannot be read now, and `fingerprints` finds out which."""
+        The caller bounds the memory. Any may be left out if a shard is missing, damaged or cannot be read now."""
         ...
 
     def holds(self, at: ShardAt) -> bool: ...
@@ -158,8 +164,8 @@ class NoShards:
     async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
         return ()
 
-    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
-        return {}
+    async def read_together(self, joined: Sequence[BlobRef], fingerprinted: Sequence[Digest] = ()) -> ReadTogether:
+        return ReadTogether({}, {})
 
     async def quarantine(self, wrong: Fingerprinted) -> None:
         return

@@ -13,12 +13,13 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Damaged, Unavailable
+from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import HIGHEST, LOWEST, Digest, digest_of, partition_of, piece_digests
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, fingerprint_of, shard_bytes
 from mys3d.ports import DirectoryUsage
-from mys3d.ports.shards import Placed, ShardNumbers, StoredShard
+from mys3d.ports.shards import Placed, ReadTogether, ShardNumbers, StoredShard
 
 
 @dataclass(slots=True)
@@ -154,8 +155,12 @@ class MemoryShards:
         await trio.lowlevel.checkpoint()
         return tuple(self._fingerprinted(each.at) for each in self.records_of(digest))
 
-    async def fingerprints_of(self, digests: Sequence[Digest]) -> dict[Digest, list[Fingerprinted]]:
-        return {digest: list(await self.fingerprints(digest)) for digest in digests}
+    async def read_together(self, joined: Sequence[BlobRef], fingerprinted: Sequence[Digest] = ()) -> ReadTogether:
+        found = ReadTogether({}, {digest: list(await self.fingerprints(digest)) for digest in fingerprinted})
+        for blob in joined:
+            if await self.join(blob.digest, room := memoryview(bytearray(blob.length))):
+                found.blobs[blob] = room
+        return found
 
     async def quarantine(self, wrong: Fingerprinted) -> None:
         await trio.lowlevel.checkpoint()

@@ -5,7 +5,6 @@ import pytest
 from mys3d import limits
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.verify import cursor_of
-from mys3d.model.shards import ShardAt
 from mys3d.ports import Verification
 from tests.blobs.hard_disks import hard_disks, noting_reads
 from tests.blobs.machine import EPOCH, Machine, take_offline
@@ -104,14 +103,3 @@ async def test_one_lookup_serves_a_whole_step_and_a_damaged_shard_costs_only_its
         step = await blobs.verify("", limits.GIB)
         assert (step.blobs_count, step.damaged_shards, len(lookups)) == (2 * COUNT, (rotten,), 1)
         assert [each for each in step.shards if not blobs.shards.holds(each)] == [rotten]
-
-
-async def test_the_fingerprints_of_many_blobs_are_those_of_each_unless_a_header_is_damaged(tmp_path):
-    async with hard_disks(tmp_path).started("abc") as blobs:
-        await put_shards(blobs)
-        shards, digests = blobs.shards, [shard_of(seed, 0).digest for seed in range(COUNT + 1)]
-        rot_shard(blobs, rotten := ShardAt(digests[3], 2, blobs.directories[1].name), in_header=True)
-        assert (await shards.fingerprints_of(digests), shards.holds(rotten)) == ({}, True)
-        each = {digest: list(await shards.fingerprints(digest)) for digest in digests}
-        assert [len(found) for found in each.values()] == [6, 6, 6, 5, 6, 6, 0]
-        assert await shards.fingerprints_of(digests) == each

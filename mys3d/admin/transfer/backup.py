@@ -12,6 +12,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.engine.get import read_blob
+from mys3d.engine.scheme import with_local_shards
 from mys3d.errors import Reason, Rejected
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
@@ -50,8 +51,11 @@ async def read_blobs(ports: Ports, request: calls.ReadBlobs) -> bytes:
     """Return the bytes of some blobs concatenated, from any node that holds them. Raises Rejected, Unavailable: names
     one."""
     blobs = _parsed(request.blobs)
-    copies = await ports.order.read_copies(blobs) if ports.order.hard_disks_count else {}
-    return b"".join([bytes(copies.get(blob) or await read_blob(ports, blob)) for blob in blobs])
+    coded = with_local_shards(ports, blobs)
+    found = (await ports.shards.read_together(coded)).blobs if coded else {}
+    if (others := [blob for blob in blobs if blob not in found]) and ports.order.hard_disks_count:
+        found |= await ports.order.read_copies(others)
+    return b"".join([found.get(blob) or await read_blob(ports, blob) for blob in blobs])
 
 
 @handles(calls.LocateBlobs)

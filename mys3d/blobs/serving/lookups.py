@@ -105,18 +105,18 @@ class Lookups:
     async def rows_of(self, edges: Sequence[tuple[Digest, Digest]]) -> list[tuple[BlobRef, bool]]:
         """The blobs with a record in these ranges, and whether each is held; read in a thread. Raises Unavailable."""
         rows = (row for first, last in edges for row in index_ranges.records_between(self._storage.index, first, last))
-        return await self._scan(lambda: list(rows))
+        return await self.scan(lambda: list(rows))
 
     async def _scan_or_nothing(self, read: Callable[[], list[T]], seconds: float = math.inf) -> list[T]:
-        """As `_scan`, but a directory that is offline and cannot be read holds nothing."""
+        """As `scan`, but a directory that is offline and cannot be read holds nothing."""
         try:
-            return await self._scan(read, seconds)
+            return await self.scan(read, seconds)
         except Unavailable:
             if self._storage.offline is None:
                 raise
             return []
 
-    async def _scan(self, read: Callable[[], T], seconds: float = math.inf) -> T:
+    async def scan(self, read: Callable[[], T], seconds: float = math.inf) -> T:
         """Read in a thread. A cursor of rocksdict holds the GIL while it waits, so a resting disk is woken first."""
 
         def wake_and_read() -> T:

@@ -16,19 +16,20 @@ from mys3d import limits
 from mys3d.duties.duty import NEVER
 from mys3d.duties.repair.shard_fetching import read_in_background
 from mys3d.engine.coding import encode
+from mys3d.engine.scheme import with_local_shards
 from mys3d.engine.shard_holders import holder_of
 from mys3d.engine.shard_sources import may_hold_shards
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
-from mys3d.model.body import BlobRef
+from mys3d.model.body import BlobRef, batches
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import NodeId, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, Form, ShardAt, Slots, fingerprint_of
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.asking import ask_all, is_given_up, is_within_reach
-from mys3d.ports.shards import CodingStatus
+from mys3d.ports.shards import CodingStatus, ReadTogether
 from mys3d.registry import members, queries, references
 from mys3d.registry.coding_plans import bits_of
 from mys3d.runtime.backoff import next_delay
@@ -48,35 +49,38 @@ async def check_scrubbed(ports: Ports, read: Sequence[ShardAt]) -> list[ShardAt]
         blobs = blobs_to_check(ports, read) if read else []
     except Unavailable as error:
         log.warning("shards.not_checked", shards=len(read), why=str(error))
-    for start in range(0, len(blobs), limits.form_blobs_max):
-        some = blobs[start : start + limits.form_blobs_max]
-        own = await ports.shards.fingerprints_of([blob.digest for blob in some])
+    for some in batches(blobs, limits.form_blobs_max, limits.scrub_shards_bytes_max):
+        own = None
+        with suppress(Unavailable):  # each blob is then read by itself
+            own = await ports.shards.read_together(with_local_shards(ports, some), [blob.digest for blob in some])
         for blob in some:
             try:
                 if blob not in ports.downloads.suspects.blobs:
-                    wrong += await check_shards(ports, blob, own.get(blob.digest))
+                    wrong += await check_shards(ports, blob, own)
             except Unavailable as error:
                 log.warning("shards.not_checked", blob=blob.digest.hex(), why=str(error))
     return wrong
 
 
-async def check_shards(ports: Ports, blob: BlobRef, own: Sequence[Fingerprinted] | None = None) -> list[ShardAt]:
+async def check_shards(ports: Ports, blob: BlobRef, own: ReadTogether | None = None) -> list[ShardAt]:
     """Return the wrong shards on the members that answer. The blob is a suspect until all are quarantined.
 
-    It reads the blob once, and the header of each shard, unless `own` has those of this node.
+    It reads the blob once, and the header of each shard, unless `own` has that already.
     Raises Unavailable if the blob cannot be read or encoded.
     """
     suspects = ports.downloads.suspects
     everyone = filter(may_hold_shards, queries.members(ports.registry.view()))
     nodes = [member.id for member in everyone if not is_given_up(ports, member.id)]
-    near = [node for node in nodes if is_within_reach(ports, node) and (own is None or node != ports.node)]
+    here = None if own is None else own.fingerprints.get(blob.digest)
+    near = [node for node in nodes if is_within_reach(ports, node) and (here is None or node != ports.node)]
     # This comes first: reading the blob may start another check, which would remove what this one should report.
     records, errors = await ask_all(near, lambda node: _fingerprints(ports, node, blob.digest))
-    if own is not None:
-        records[ports.node] = own
+    if here is not None:
+        records[ports.node] = here
     for node, why in errors.items():
         log.warning("shards.not_checked", blob=blob.digest.hex(), node=node, why=why)
-    wrong = await _wrong_among(blob, await read_in_background(ports, blob), records)
+    data = None if own is None else own.blobs.get(blob)
+    wrong = await _wrong_among(blob, data or await read_in_background(ports, blob), records)
     if not wrong and blob not in suspects.blobs:
         return []
     suspect = suspects.add(blob, wrong)

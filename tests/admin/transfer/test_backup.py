@@ -15,7 +15,9 @@ from mys3d.ports import SnapshotFile, SnapshotOffer
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch
 from tests.blobs.hard_disks import blob_of
+from tests.coding import content, put_coded
 from tests.duties.repair.fake_order import FakeOrder, give_hard_disk
+from tests.engine.coded_grid import coded_on
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 
@@ -52,6 +54,16 @@ async def test_blobs_are_concatenated_from_any_holder(make_grid: MakeGrid) -> No
     assert await read_blobs(grid[0].ports, asked) == b"herethere"
     with pytest.raises(Unavailable, match="no holder answered"):
         await read_blobs(grid[0].ports, calls.ReadBlobs((("00" * 32, 4),)))
+
+
+@pytest.mark.parametrize("harm", ["lose", "falsify"])
+async def test_a_blob_with_a_bad_shard_is_decoded_beside_those_that_are_read_together(make_grid, harm: str) -> None:
+    coded = await coded_on(make_grid, (4,))
+    (other,) = await put_coded(coded.grid, "other", content(2)[1])
+    getattr(coded, harm)(3)
+    blobs = (coded.blob, await coded.grid.hold(b"copy", [0]), other)
+    asked = calls.ReadBlobs(tuple((blob.digest.hex(), blob.length) for blob in blobs))
+    assert await read_blobs(coded.grid[0].ports, asked) == coded.data + b"copy" + content(2)[1]
 
 
 @pytest.mark.parametrize(

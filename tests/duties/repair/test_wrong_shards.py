@@ -17,6 +17,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.copies import CopyState
 from mys3d.model.scrub import ScrubAction
 from mys3d.model.shards import shard_bytes
+from mys3d.ports.shards import ReadTogether
 from mys3d.registry.levels import LEVEL
 from tests.coding import LENGTH, absent_shards, content, delete, put_coded, start_shard_repair
 from tests.engine.coded_grid import coded_on
@@ -107,18 +108,18 @@ async def test_a_round_of_the_scrub_decodes_a_blob_once_and_finds_data_and_parit
 
 
 @pytest.mark.parametrize("are_read_together", [True, False])
-async def test_the_scrub_of_a_single_machine_finds_wrong_shards_however_their_headers_are_read(
+async def test_the_scrub_of_a_single_machine_finds_wrong_shards_however_they_are_read(
     make_grid, autojump_clock, nursery, monkeypatch, are_read_together
 ):
-    async def nothing(_):
-        return {}
+    async def nothing(*_):
+        return ReadTogether({}, {})
 
     coded = await coded_on(make_grid, (4,))
     await put_coded(coded.grid, "others", content(2)[1], content(3)[1])
     coded.falsify(1)
     coded.falsify(9)
     if not are_read_together:
-        monkeypatch.setattr(coded.store(0), "fingerprints_of", nothing)
+        monkeypatch.setattr(coded.store(0), "read_together", nothing)
     scrub = await start_scrub(coded.grid[0], nursery)
     await scrub.act(ScrubAction.START)
     await trio.sleep(30)
