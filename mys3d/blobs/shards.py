@@ -168,17 +168,7 @@ class StoreShards:
             return None
         key = shard_key(digest, number)
         await load_everywhere(self._directories.each, [key])
-        return await read_first(self._directories, key, self._attempts(key), read)
-
-    def _attempts(self, key: Key) -> list[tuple[BlobDirectory, float]]:
-        """Where to read, and for how long. Of several holders, each gets a short turn first."""
-        answering = (
-            each for each in self._directories.each if each.offline is None or not each.lookups.may_wait([key])
-        )
-        holders = [directory for directory in answering if directory.lookups.row_of(key) is not None]
-        holders.sort(key=lambda directory: (directory.offline is not None, directory.is_stalled()))
-        short = [(directory, limits.disk_stalled_seconds) for directory in holders] if len(holders) > 1 else []
-        return short + [(directory, directory.threads.patience_seconds()) for directory in holders]
+        return await read_first(self._directories, key, _attempts(self._directories.each, key), read)
 
     async def find(self, digests: Sequence[Digest], *, examines: bool = False) -> tuple[FoundShard, ...]:
         await trio.lowlevel.checkpoint()
@@ -311,6 +301,15 @@ class StoreShards:
             yield
         finally:
             del self._busy[call]
+
+
+def _attempts(directories: Sequence[BlobDirectory], key: Key) -> list[tuple[BlobDirectory, float]]:
+    """Where to read, and for how long. Of several holders, each gets a short turn first."""
+    answering = (each for each in directories if each.offline is None or not each.lookups.may_wait([key]))
+    holders = [directory for directory in answering if directory.lookups.row_of(key) is not None]
+    holders.sort(key=lambda directory: (directory.offline is not None, directory.is_stalled()))
+    short = [(directory, limits.disk_stalled_seconds) for directory in holders] if len(holders) > 1 else []
+    return short + [(directory, directory.threads.patience_seconds()) for directory in holders]
 
 
 def _check(shard: Shard) -> None:
