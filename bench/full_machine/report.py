@@ -86,7 +86,7 @@ def extrapolation(costs: Sequence[Cost]) -> Iterator[str]:
     )
     yield "| Data | Objects | Memory | Indexes | Registry | Walks after a start | Scrub | Rebuild of a disk |"
     yield "|--:|---|--:|--:|--:|--:|--:|--:|"
-    peak_bytes = max(each.peak_bytes for each in of.values())
+    peak_bytes = max(each.peak_bytes for each in of.values()) + limits.buffer_budget_bytes
     for terabytes, objects in ((terabytes, objects) for terabytes in _TERABYTES for objects in _OBJECTS):
         data_bytes = terabytes * 10**12
         factor = data_bytes / _OBJECTS[objects] / size
