@@ -38,7 +38,8 @@ REGISTRY: Final = "one mirror of the registry"
 FILTERS: Final = "the filters of the indexes, in memory"
 _CHUNK_COUNT: Final = 1000  # requests between two saves
 _SAMPLE_COUNT: Final = 200
-_HURRIED_PERIOD_MS: Final = 500
+_PERIOD_MS_MIN: Final = 500
+_PERIOD_MS_PER_BLOB: Final = 0.1
 _POLL_SECONDS_MIN: Final = 0.25
 _POLL_SECONDS_MAX: Final = 10.0
 _POLLS_COUNT: Final = 20  # the pause is this part of the time so far, so that polls cost little and end a step on time
@@ -93,11 +94,17 @@ def _is_collected(status: calls.ClusterStatus) -> bool:
 
 
 def _collect(machine: FullMachine) -> Work:
-    """With short epochs, so that the time is that of the work."""
     if not _is_collected(machine.call(calls.Status())):
-        machine.call(calls.Settings(gc_period_ms=_HURRIED_PERIOD_MS))
+        _shorten_epochs(machine)
         yield from _until(machine, _is_collected)
     _restore_settings(machine)
+
+
+def _shorten_epochs(machine: FullMachine) -> None:
+    """Each epoch looks at the garbage again, so a step should span about as many of them at each size."""
+    coding = machine.call(calls.Status()).coding
+    assert coding is not None, "erasure coding is on"
+    machine.call(calls.Settings(gc_period_ms=max(_PERIOD_MS_MIN, int(coding.coded_blobs * _PERIOD_MS_PER_BLOB))))
 
 
 def _restore_settings(machine: FullMachine) -> None:
@@ -119,7 +126,7 @@ def put_in_order(machine: FullMachine, state: State) -> Work:
         if (found := _directory(machine.call(calls.Status()), fifth)) is not None and not found.is_leaving:
             machine.run("disk", "remove", str(fifth.folder), "--yes", "--no-wait")
         yield from _until(machine, _is_placed)
-        machine.call(calls.Settings(gc_period_ms=_HURRIED_PERIOD_MS))
+        _shorten_epochs(machine)
         yield from _until(machine, lambda status: _directory(status, fifth) is None)
         _restore_settings(machine)
         fifth.throw_away()

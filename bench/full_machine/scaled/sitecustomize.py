@@ -30,6 +30,7 @@ def scale() -> None:
     changed["coded_bytes_min"] = limits.data_shards_count * changed["sub_digest_bytes"] + 1
     # These shards are smaller than a page, so no hole frees them. Compaction would do work that real ones do not cause.
     changed["compaction_dead_percent"] = 95
+    changed["gc_rest_seconds_max"] = 0.0  # it would take the commands that begin its short epochs for requests
     if "server" in sys.orig_argv:  # the next step need not wait for this: nothing is deleted during a backup
         changed["gc_hold_ms_max"] = 1000
     vars(limits).update(changed)
