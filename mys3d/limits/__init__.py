@@ -8,6 +8,7 @@ from mys3d.limits.alerts import *
 from mys3d.limits.chains import *
 from mys3d.limits.cluster import *
 from mys3d.limits.coding import *
+from mys3d.limits.estimates import *
 from mys3d.limits.extensions import *
 from mys3d.limits.gateways import *
 from mys3d.limits.identities import *

@@ -418,12 +418,6 @@ xray_bytes_max: Final = 64 * MIB  # How much one call of `mys3d xray` reads on e
 xray_call_seconds: Final = 10.0  # The timeout for a node to read them, enough for a busy disk.
 scrub_open_max: Final = 1_000  # Damaged copies watched until they are repaired; repair knows of all.
 
-# The copy rate that estimates assume for a hard disk that also serves clients.
-copied_bytes_per_second_min: Final = 30_000_000
-copied_bytes_per_second_max: Final = 400_000_000  # The copy rate that estimates assume for an idle SSD.
-# The blobs that estimates assume such a hard disk copies, with a seek for each.
-copied_blobs_per_second_min: Final = 50
-copied_blobs_per_second_max: Final = 3_000  # The blobs that estimates assume an idle SSD copies.
 # The share of the space that a plan may use. Mirrors, indexes and headers take some too.
 planned_room_percent: Final = 95
 disks_poll_seconds: Final = 0.5  # The poll interval of a command that waits for copies.

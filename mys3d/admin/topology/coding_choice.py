@@ -10,6 +10,7 @@ from msgspec import structs
 
 from mys3d import limits
 from mys3d.admin.calls import CodingComparison, StorageScheme
+from mys3d.admin.topology.estimates import NO_CODING, Coding, converting, rebuilding
 from mys3d.admin.topology.plans import Setup, Stored, describe_tolerance, setup_of
 from mys3d.admin.topology.replanning import best_level_for_coding, gainful_shape, notes_on_coded
 from mys3d.config.cluster_settings import ErasureCoding
@@ -70,11 +71,13 @@ def _hardware_refusal(reports: Reports, after: Setup) -> Message | None:
     )
 
 
-def converted_bytes(after: Setup, stored: Stored) -> int:
-    """Of the shards that objects with copies get."""
+def conversion(after: Setup, stored: Stored) -> Coding:
+    """The shards that objects with copies get."""
     if not after.code:
-        return 0
-    return (stored.large_bytes - stored.coded_bytes) * len(after.table[0]) // limits.data_shards_count
+        return NO_CODING
+    blob_bytes = stored.large_bytes - stored.coded_bytes
+    written_bytes = blob_bytes * len(after.table[0]) // limits.data_shards_count
+    return converting(written_bytes, blob_bytes, stored, len(after.machines))
 
 
 def comparison(reports: Reports, before: Setup, after: Setup, stored: Stored, written_bytes: int) -> CodingComparison:
@@ -84,7 +87,7 @@ def comparison(reports: Reports, before: Setup, after: Setup, stored: Stored, wr
         0, _raw_bytes(after, stored, stored.large_bytes) - _raw_bytes(before, stored, stored.coded_bytes)
     )
     room_bytes = min(written_bytes, growth_bytes + most_bytes)
-    now, then, actual = _storage(before), _storage(after), tolerance_of(reports)
+    now, then, actual = _storage(before, stored), _storage(after, stored), tolerance_of(reports)
     now = structs.replace(now, survives=describe_tolerance(actual))
     if reports.shards.away or actual.disks_without_loss < before.tolerance.disks_without_loss:
         now = _without_risk(now)
@@ -109,9 +112,16 @@ def _copies_count(setup: Setup) -> int:
     return setup.replicas_count * min(map(setup.copies_on, setup.machines))
 
 
-def _storage(setup: Setup) -> StorageScheme:
+def _storage(setup: Setup, stored: Stored) -> StorageScheme:
     if setup.coded is not None and setup.table:
         risk = risk_of_shards(setup.table, setup.coded.domains)
+        disks = [each for machine in setup.machines.values() for each in machine.values()]
+        reach = min(1.0, len(setup.table[0]) / max(1, len(disks)))  # the share of the blobs with a shard on one disk
+        cpu = rebuilding(0, setup.usable_as_shards * reach, stored, is_repair=True)
+        risk = risk._replace(
+            repair_seconds_least=risk.repair_seconds_least + int(cpu.idle_seconds),
+            repair_seconds_most=risk.repair_seconds_most + int(cpu.busy_seconds),
+        )
     else:
         risk = risk_of_copies([list(disks.values()) for disks in setup.machines.values()], setup.settings.survive)
     survives = describe_tolerance(setup.tolerance)

@@ -22,6 +22,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import DiskList, LeavingDisk, NodeDisks, StoragePlan
 from mys3d.admin.handlers import handles
 from mys3d.admin.topology.capacity import Configured, announce_capacity, capacity_of, layout_for
+from mys3d.admin.topology.estimates import NO_CODING
 from mys3d.admin.topology.mirror_moves import move_to_ssds, slow_mirrors, with_moves
 from mys3d.admin.topology.plans import (
     Stored,
@@ -36,10 +37,10 @@ from mys3d.admin.topology.replanning import (
     computed,
     has_coding,
     notes_on_shards,
+    recoding,
     replanned,
     shrinking_refusal,
     stored_now,
-    written_bytes,
 )
 from mys3d.admin.topology.survive import advice_on_disks
 from mys3d.config.sources import BESIDE_MINIO
@@ -439,7 +440,7 @@ def _plan(reports: Reports, configured: Configured, change: _Change, stored: Sto
     )
     emptied_bytes = 0 if emptied is None else emptied.held_bytes - emptied.shard_bytes
     copied_bytes = max(int(filled_bytes) - sum(each.held_bytes for each in change.added), emptied_bytes)
-    copied_bytes += written_bytes(reports, after, stored) if paths else 0
+    coding = recoding(reports, after, stored) if paths else NO_CODING
     notes = [*change.notes, *notes_on_shards(before, after, stored), *advice_on_disks(reports, after)]
     if change.removed is not None and _is_last_in(configured.data, change.removed, planned.directories):
         notes.append(Message("disks.change-start-command", path=configured.data))
@@ -448,7 +449,8 @@ def _plan(reports: Reports, configured: Configured, change: _Change, stored: Sto
         notes.append(Message("disks.partitions-move"))
     if reports.machines_count == 1 and not reports.settings.survive and len(disks) > len(before.machines.get(node, ())):
         notes.append(Message("disks.spreads-unprotected"))
-    return with_moves(plan_of(change.action, before, after, stored, copied_bytes, notes), _moves(reports, change))
+    plan = plan_of(change.action, before, after, stored, copied_bytes, notes, coding)
+    return with_moves(plan, _moves(reports, change))
 
 
 async def _known(

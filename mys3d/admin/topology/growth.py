@@ -12,7 +12,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin.topology.plans import Stored, describe_tolerance, lowered, setup_of
-from mys3d.admin.topology.replanning import notes_on_shards, replanned, shrinking_refusal, written_bytes
+from mys3d.admin.topology.replanning import notes_on_shards, recoding, replanned, shrinking_refusal
 from mys3d.admin.topology.survive import advice_on_disks, how_to_add
 from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
@@ -105,5 +105,5 @@ def shrinking(reports: Reports, member: Member, stored: Stored, *, is_lost: bool
         yield from advice_on_disks(reports, after)
 
     copied_bytes = copies_bytes * sum(max(0, count) for count in further.values())
-    copied_bytes += written_bytes(reports, after, stored)
+    copied_bytes += recoding(reports, after, stored).written_bytes
     return Shrinking(copied_bytes, lowered(before.tolerance, after.tolerance), tuple(notes()))

@@ -14,6 +14,8 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin.calls import StoragePlan, StorageProgress
+from mys3d.admin.topology.estimates import NO_CODING, Coding, seconds_for
+from mys3d.admin.topology.estimates import Stored as Stored
 from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.free_space import headrooms_on
 from mys3d.duties.membership.layouts import nodes_of
@@ -35,15 +37,6 @@ from mys3d.placement.copies import copies_per_node, replicas_count
 from mys3d.placement.tiers import Headrooms
 from mys3d.ports import DirectoryUsage, DiskUsage, Mirror, NodeStatus
 from mys3d.registry import members
-
-
-class Stored(msgspec.Struct, frozen=True):
-    """The objects of a cluster or a node, without their copies: an estimate."""
-
-    blobs_count: float = 0.0
-    bytes_count: int = 0
-    large_bytes: int = 0  # the part that is large enough for erasure coding; 0 also where that does not matter
-    coded_bytes: int = 0  # the part of that which is coded
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +102,7 @@ class Setup:
     @property
     def usable_bytes(self) -> int:
         """Of large objects."""
-        return self._usable_as_shards if self.code and not self.has_failed_disk else self.usable_as_copies
+        return self.usable_as_shards if self.code and not self.has_failed_disk else self.usable_as_copies
 
     @property
     def usable_as_copies(self) -> int:
@@ -119,7 +112,7 @@ class Setup:
         return fitting_bytes(fitting, self.replicas_count)
 
     @property
-    def _usable_as_shards(self) -> int:
+    def usable_as_shards(self) -> int:
         """A disk that is not known now has the size that the planner counted on."""
         counts, sizes = Counter[tuple[NodeId, str]](), Counter[tuple[NodeId, str]]()
         for place, count in Counter(slot.place for slots in self.table for slot in slots).items():
@@ -135,7 +128,7 @@ class Setup:
         """How many bytes of these objects do not fit, once each has its final form. 0: all do."""
         coded_bytes = stored.large_bytes if self.code else stored.coded_bytes if self.table else 0
         share = (stored.bytes_count - coded_bytes) / max(1, self.usable_as_copies)
-        share += coded_bytes / max(1, self._usable_as_shards) if coded_bytes else 0
+        share += coded_bytes / max(1, self.usable_as_shards) if coded_bytes else 0
         allowed = limits.planned_room_percent / 100
         return math.ceil(stored.bytes_count * (1 - allowed / share)) if share > allowed else 0
 
@@ -206,9 +199,16 @@ def stored_of(partition: tuple[float, float], partitions_count: int = limits.par
 
 
 def plan_of(
-    action: Message, before: Setup, after: Setup, stored: Stored, copied_bytes: int, notes: Iterable[Message]
+    action: Message,
+    before: Setup,
+    after: Setup,
+    stored: Stored,
+    copied_bytes: int,
+    notes: Iterable[Message],
+    coding: Coding = NO_CODING,
 ) -> StoragePlan:
-    least, most = seconds_for(copied_bytes, stored)
+    """`copied_bytes`: without those of `coding`."""
+    least, most = seconds_for(copied_bytes, stored, coding)
     if any(map(may_share_drives, after.machines.values())):
         notes = (*notes, Message("plans.assumes-drives"))
     return StoragePlan(
@@ -216,7 +216,7 @@ def plan_of(
         usable_before_bytes=before.usable_bytes,
         usable_after_bytes=after.usable_bytes,
         stored_bytes=stored.bytes_count,
-        copied_bytes=copied_bytes,
+        copied_bytes=copied_bytes + coding.written_bytes,
         seconds_least=least,
         seconds_most=most,
         tolerance=after.remaining or after.tolerance,
@@ -234,14 +234,6 @@ def refusals_about(field: str) -> Iterator[None]:
     except Rejected as error:
         refusal = message_of(error)
         raise Rejected(error.reason, refusal.about(refusal.field or field)) from error
-
-
-def seconds_for(copied_bytes: int, stored: Stored) -> tuple[int, int]:
-    """The shortest and the longest time that is likely. Small blobs cost a seek each."""
-    blobs_count = stored.blobs_count * copied_bytes / max(1, stored.bytes_count)
-    least = copied_bytes / limits.copied_bytes_per_second_max + blobs_count / limits.copied_blobs_per_second_max
-    most = copied_bytes / limits.copied_bytes_per_second_min + blobs_count / limits.copied_blobs_per_second_min
-    return int(least), int(most)
 
 
 def describe_tolerance(tolerance: Tolerance) -> Message:

@@ -13,6 +13,7 @@ from typing import TypeVar
 import trio
 
 from mys3d import limits
+from mys3d.admin.topology.estimates import NO_CODING, Coding, converting, rebuilding
 from mys3d.admin.topology.plans import Coded, Setup, Stored, setup_of, stored_of
 from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.erasure.planner import holders_of, places_of_members, ssds_beside_hard_disks
@@ -20,7 +21,7 @@ from mys3d.health.reports import Reports, tolerance_of
 from mys3d.messages import Message
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
-from mys3d.model.shards import FailureDomains, Goal, ShardPlace, places_of
+from mys3d.model.shards import FailureDomains, Goal, ShardPlace, Slots, places_of
 from mys3d.placement.shards import Shape, best_shape, goal_of, next_table, preferred_places, traffic_between
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
@@ -45,7 +46,8 @@ async def stored_now(ports: Ports, reports: Reports, *, has_shards: bool) -> Sto
     large = stored_of(await ports.registry.scan(partial(queries.average_partition, length_min=limits.coded_bytes_min)))
     coded_bytes = reports.coded.bytes_count  # exact, unlike the others
     large_bytes = max(large.bytes_count, coded_bytes)
-    return Stored(stored.blobs_count, max(stored.bytes_count, large_bytes), large_bytes, coded_bytes)
+    large_count = large.blobs_count if large.bytes_count > coded_bytes else reports.coded.blobs_count
+    return Stored(stored.blobs_count, max(stored.bytes_count, large_bytes), large_bytes, coded_bytes, large_count)
 
 
 def replanned(reports: Reports, setup: Setup, changed: Mapping[NodeId, DiskUsage] | None = None) -> Setup:
@@ -82,13 +84,22 @@ def _hardware(
     return members, preferred_places(members, places, setup.settings.survive, avoided)
 
 
-def written_bytes(reports: Reports, after: Setup, stored: Stored) -> int:
-    """Of shards that move or are computed, and of the copies that coded blobs get if they are converted back."""
+def recoding(reports: Reports, after: Setup, stored: Stored) -> Coding:
+    """The shards that move or are computed, or the copies that coded blobs get if they are converted back."""
     if reports.plan is None:
-        return 0
+        return NO_CODING
     if after.coded is None:
-        return stored.coded_bytes * after.replicas_count * after.copies_count
-    return round(stored.coded_bytes * traffic_between(reports.plan.base, after.coded.table).moved)
+        written_bytes = stored.coded_bytes * after.replicas_count * after.copies_count
+        return converting(written_bytes, stored.coded_bytes, stored, len(after.machines))
+    base, table = reports.plan.base, after.coded.table
+    written_bytes = round(stored.coded_bytes * traffic_between(base, table).moved)
+    changed_count = sum(_directories(old) != _directories(new) for old, new in zip(base, table, strict=True))
+    blob_bytes = stored.coded_bytes * changed_count / limits.partitions_count if written_bytes else 0
+    return rebuilding(written_bytes, blob_bytes, stored, is_repair=bool(reports.shards.away))
+
+
+def _directories(slots: Slots) -> list[tuple[int, str]]:
+    return [(slot.number, slot.place.directory) for slot in slots]
 
 
 def shrinking_refusal(reports: Reports, after: Setup, stored: Stored, what: str) -> Message | None:

@@ -18,12 +18,12 @@ from mys3d.admin.topology.coding_choice import (
     coding_notes,
     coding_refusal,
     comparison,
-    converted_bytes,
+    conversion,
     without_survive,
 )
 from mys3d.admin.topology.mirror_moves import drop_of_mirrors, with_moves
 from mys3d.admin.topology.plans import Setup, Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
-from mys3d.admin.topology.replanning import computed, has_coding, replanned, stored_now, written_bytes
+from mys3d.admin.topology.replanning import computed, has_coding, recoding, replanned, stored_now
 from mys3d.config.cluster_settings import ErasureCoding, WriteQuorum
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
@@ -168,11 +168,11 @@ def _plan_with_coding(reports: Reports, stored: Stored, survive: int, coding: Er
     if refusal:
         raise Rejected(Reason.DISKS_UNFIT, refusal)
     copied_bytes = _further_bytes(reports, before, after, stored.bytes_count - stored.coded_bytes)
-    copied_bytes += written_bytes(reports, after, stored) + converted_bytes(after, stored)
+    work = recoding(reports, after, stored).plus(conversion(after, stored))
     action = _action_with_coding(before, after, stored)
     notes = (*coding_notes(reports, before, after, stored), *_notes(reports, after))
-    plan = plan_of(action, before, after, stored, copied_bytes, notes)
-    return msgspec.structs.replace(plan, coding=comparison(reports, before, after, stored, copied_bytes))
+    plan = plan_of(action, before, after, stored, copied_bytes, notes, work)
+    return msgspec.structs.replace(plan, coding=comparison(reports, before, after, stored, plan.copied_bytes))
 
 
 def _further_bytes(reports: Reports, before: Setup, after: Setup, stored_bytes: int) -> int:

@@ -13,9 +13,10 @@ import msgspec
 from mys3d.admin import calls
 from mys3d.admin.calls import StoragePlan, Tiering
 from mys3d.admin.handlers import handles
+from mys3d.admin.topology.estimates import NO_CODING
 from mys3d.admin.topology.mirror_moves import move_to_ssds, with_moves
 from mys3d.admin.topology.plans import Setup, Stored, describe_tolerance, plan_of, progress_of, setup_of
-from mys3d.admin.topology.replanning import computed, has_coding, notes_on_shards, replanned, stored_now, written_bytes
+from mys3d.admin.topology.replanning import computed, has_coding, notes_on_shards, recoding, replanned, stored_now
 from mys3d.config.cluster_settings import DiskTiering
 from mys3d.duties.erasure.planner import holders_of, places_for_shards
 from mys3d.duties.free_space import headrooms_on
@@ -89,10 +90,10 @@ def plan_tiering(reports: Reports, stored: Stored, state: DiskTiering) -> Storag
     if (excess_bytes := after.excess_bytes(stored)) > before.excess_bytes(stored):
         raise Rejected(Reason.DISKS_UNFIT, Message("tiering.no-room", stored=stored.bytes_count, excess=excess_bytes))
     moved_bytes = sum(_moved_bytes(reports, after, node, stored) for node in mixed)
-    moved_bytes += written_bytes(reports, after, stored) if mixed else 0
+    coding = recoding(reports, after, stored) if mixed else NO_CODING
     action = Message("tiering.switching-on" if after.settings.is_tiered else "tiering.switching-off")
     notes = (*_notes(reports, after), *_notes_on_metadata(reports, after), *notes_on_shards(before, after, stored))
-    return with_moves(plan_of(action, before, after, stored, moved_bytes, notes), _moves(reports, state))
+    return with_moves(plan_of(action, before, after, stored, moved_bytes, notes, coding), _moves(reports, state))
 
 
 def _moves(reports: Reports, state: DiskTiering) -> list[Message]:

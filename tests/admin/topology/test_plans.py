@@ -6,7 +6,8 @@ import msgspec
 import pytest
 
 from mys3d.admin.calls import StorageProgress
-from mys3d.admin.topology.plans import Stored, describe_tolerance, lowered, progress_of, seconds_for, setup_of
+from mys3d.admin.topology.estimates import seconds_for
+from mys3d.admin.topology.plans import Stored, describe_tolerance, lowered, progress_of, setup_of
 from mys3d.health.tolerance import planned_tolerance
 from mys3d.messages.wire import to_plain
 from mys3d.ports import DiskCopies, Mirror, Mirrors
