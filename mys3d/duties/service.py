@@ -153,6 +153,7 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         single_copies=queries.single_copies(ports.registry.view()),
         coding=with_suspects(ports, replace(ports.coding, lacking=dict(ports.coding.lacking))),
         coded_unfound_count=max(0, len(unfound) - (missing.blobs_missing - missing.copies_coming)),
+        remaining=missing.progress.remaining(),
     )
 
 

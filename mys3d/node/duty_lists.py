@@ -8,6 +8,7 @@ from mys3d.duties.buckets.restores import restoring
 from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
 from mys3d.duties.buckets.trash import emptying_trash
 from mys3d.duties.duty import Duty
+from mys3d.duties.erasure.conversion import Conversion
 from mys3d.duties.erasure.planner import ShardPlanning
 from mys3d.duties.gc.reaping import reaping
 from mys3d.duties.gc.snapshot_sweeping import sweeping
@@ -20,6 +21,8 @@ from mys3d.duties.monitoring.node_warnings import (
 from mys3d.duties.monitoring.registry_warnings import Watchlist
 from mys3d.duties.monitoring.time_zones import TimeZones
 from mys3d.duties.repair.copies import MissingCopies
+from mys3d.filesystem.durable import Files
+from mys3d.node.files import CONVERSION_FILE, PROGRESS_FILE, NoteFile
 from mys3d.ports import Ports
 
 
@@ -34,6 +37,15 @@ def of_registry(ports: Ports, missing: MissingCopies, vault: Vault) -> list[Duty
         emptying_trash(ports),
         restoring(ports, vault),
         sweeping(ports),
+    ]
+
+
+def with_notes(ports: Ports, missing: MissingCopies, files: Files) -> list[Duty]:
+    """Those that keep a note over restarts."""
+    conversion, progress = NoteFile(files, CONVERSION_FILE), NoteFile(files, PROGRESS_FILE)
+    return [
+        Conversion(ports, conversion.load, conversion.save).duty,
+        missing.progress.keeping(progress.load, progress.save),
     ]
 
 

@@ -56,6 +56,7 @@ def _s3_url(config: NodeConfig, addresses: Addresses) -> str:
 SCRUB_FILE: Final = "scrub.json"
 CHARTS_FILE: Final = "charts"
 CONVERSION_FILE: Final = "conversion.json"
+PROGRESS_FILE: Final = "repair-progress.json"
 FILLING_FILE: Final = "filling.json"
 ALERTS_FILE: Final = "alerts.json"
 LABELS_FILE: Final = "disk-labels.json"

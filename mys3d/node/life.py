@@ -51,7 +51,6 @@ from mys3d.duties.buckets.lifecycle import lifecycle
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.duties.clock import Timekeeping
 from mys3d.duties.duty import Duty, run_duties
-from mys3d.duties.erasure.conversion import Conversion
 from mys3d.duties.events.delivery import Events
 from mys3d.duties.gc.collector import Collector, Epochs
 from mys3d.duties.gc.emptying import Emptying
@@ -97,7 +96,7 @@ from mys3d.node import duty_lists
 from mys3d.node.backup_processes import BackupProcesses, Directories
 from mys3d.node.bootstrap import become_ready, wait_to_open
 from mys3d.node.declaring import add_webhooks, declare, enforce_settings, sources_of, without_declared
-from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
+from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
@@ -327,7 +326,6 @@ class Node:
 
     def _background(self) -> list[Duty]:
         """The work that goes on beside requests."""
-        note = NoteFile(self.files, CONVERSION_FILE)
         return [
             *self.missing.duties,
             self.carried.duty,
@@ -336,7 +334,7 @@ class Node:
             announcing_late_disks(self.ports, self._configured(), self.begun),
             self.placing.audit.duty,
             DiskCopying(self.ports, self.missing, self.scrub).duty,
-            Conversion(self.ports, note.load, note.save).duty,
+            *duty_lists.with_notes(self.ports, self.missing, self.files),
             self.scrub.duty,
             DiskCheck(self.ports).duty,
             full_nodes(self.ports),

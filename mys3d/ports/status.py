@@ -17,6 +17,7 @@ from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.model.problems import Problem
 from mys3d.model.scrub import ScrubReport
 from mys3d.ports.shards import CodingStatus
+from mys3d.runtime.countdown import Remaining
 from mys3d.runtime.meters import Garbage, Traffic, Work
 
 
@@ -126,3 +127,4 @@ class NodeStatus:
     compatibility: Compatibility | None = None  # as `Ports.compatibility`; None: of an older version
     takeover: TakeoverState | None = None  # None: this node has not taken over a volume
     minio_kms_fingerprint: bytes = b""  # of its MINIO_KMS_SECRET_KEY; empty: it has none
+    remaining: dict[str, Remaining] | None = None  # of its repairs and moves, by kind; None: of an older version

@@ -174,15 +174,20 @@ class FormPage(NamedTuple):
     last: Digest | None  # of any form; None: there was no row
 
 
-def of_form(reader: Reader, partition: Partition, after: Digest | None, limit: int, form: Form) -> FormPage:
-    """Read at most `limit` rows of a partition, after `after`, in digest order."""
-    rows = _rows(reader, partition, after, limit)
+def of_form(
+    reader: Reader, partition: Partition, after: Digest | None, limit: int, form: Form, last: Partition | None = None
+) -> FormPage:
+    """Read at most `limit` rows of a partition, or of all from it to `last`, after `after`, in digest order."""
+    rows = _rows(reader, partition, after, limit, last)
     blobs = [BlobRef(Digest(key[1:]), each.length) for key, row in rows if (each := _reference(row)).form is form]
     return FormPage(blobs, len(rows), Digest(rows[-1][0][1:]) if rows else None)
 
 
-def _rows(reader: Reader, partition: Partition, after: Digest | None, limit: int) -> list[tuple[bytes, bytes]]:
+def _rows(
+    reader: Reader, partition: Partition, after: Digest | None, limit: int, last: Partition | None = None
+) -> list[tuple[bytes, bytes]]:
     start, stop = keys.references(partition)
+    stop = stop if last is None else keys.references(last)[1]
     rows = reader.scan(start if after is None else max(start, keys.reference(after) + b"\x00"), stop)
     return list(islice(rows, limit))
 

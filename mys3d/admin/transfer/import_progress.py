@@ -1,31 +1,29 @@
 """The progress of a running import as a line of text, for the command line and for the log of a takeover."""
 
-from collections import deque
 from typing import Final
 
 from mys3d import limits
 from mys3d.admin.calls import ImportCounts, ImportState
 from mys3d.messages.units import counted, size, span
 from mys3d.model.imports import Phase
+from mys3d.runtime.countdown import Samples
 
 
 class Pace:
     """The rate and the remaining time of the current walk, from its progress in the last minute."""
 
     def __init__(self) -> None:
-        self._samples: Final[deque[tuple[float, ImportState]]] = deque()
+        self._samples: Final = Samples[ImportState](limits.import_rate_seconds)
 
     def add(self, now: float, job: ImportState) -> None:
-        samples = self._samples
+        samples = self._samples.each
         if samples and _walk_of(samples[-1][1]) != _walk_of(job):
             samples.clear()
-        samples.append((now, job))
-        while len(samples) > 2 and now - samples[1][0] > limits.import_rate_seconds:
-            samples.popleft()
+        self._samples.add(now, job)
 
     def words(self) -> str:
         """Empty until the walk has made progress."""
-        (began, first), (now, job) = self._samples[0], self._samples[-1]
+        (began, first), (now, job) = self._samples.each[0], self._samples.each[-1]
         gained = _work(job, job.walk) - _work(job, first.walk)
         if gained <= 0 or now <= began:
             return ""

@@ -153,7 +153,7 @@ def _with_shards(hardware: Hardware, stock: Stock, plan: CodingPlan, goal: Goal)
 
 def _step(stock: Stock, survive: int, goal: Goal, table: ShardTable) -> PlanStep | None:
     plan = stock.plan
-    if plan is not None and plan.survive == survive and _essence(plan.target) == _essence(table):
+    if plan and plan.survive == survive and (plan.target == table or _essence(plan.target) == _essence(table)):
         return _set_goal(plan, goal)
     return SetCodingPlan(stock.number + 1, survive, goal, packed(table))
 

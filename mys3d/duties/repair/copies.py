@@ -19,6 +19,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty, caught_up, is_cut_off
 from mys3d.duties.repair.peer_sweeps import PeerSweeps
+from mys3d.duties.repair.progress import NODE_COPIES, SHARDS, RepairProgress
 from mys3d.duties.repair.queue import RepairQueue, Task, backoff_seconds
 from mys3d.duties.repair.reference_walk import walk
 from mys3d.duties.repair.shards import MissingShards
@@ -90,7 +91,10 @@ class MissingCopies:
         self._repairing: Final = Duty(ports, "repair", self._repair, 0.0)
         self._throttle: Final = Throttle(ports)  # one for copies and shards, which share the link and its limit
         self._sweeps = PeerSweeps(ports, self._throttle)  # of the running scan
-        self.shards: Final = MissingShards(ports, self._throttle)
+        self.progress: Final = RepairProgress(ports)
+        self._owed_bytes = 0  # that the last scan has found missing, less what was stored since: only for the status
+        self._is_counted = False  # `_owed_bytes` covers all partitions
+        self.shards: Final = MissingShards(ports, self._throttle, self.progress.countdowns[SHARDS])
         self.duties: Final = (self._reconciling, self._giving_up, self._repairing, *self.shards.duties)
         ports.registry.subscribe(self._on_applied)
         ports.registry.on_replaced(self.request_rescan)
@@ -279,6 +283,14 @@ class MissingCopies:
         if not self._unfound and not self.blobs_missing:
             self._repairing.note("")
         self._tasks.announce()
+        if self._owed_bytes:
+            self._count_down()
+
+    def _count_down(self, stored_bytes: int = 0) -> None:
+        """Blobs that were pushed or deleted meanwhile are not subtracted, so the queue decides when nothing is left."""
+        is_done = not self.copies_coming and (not self.reconciling or self._overflows())
+        self._owed_bytes = 0 if is_done else max(min(self._owed_bytes, 1), self._owed_bytes - stored_bytes)
+        self.progress.countdowns[NODE_COPIES].note(self._owed_bytes, is_counting=not self._is_counted)
 
     def _note(self, blob: BlobRef, pushed_for: LogIndex | None = None) -> None:
         """`pushed_for`: the entry whose push may still bring the blob. None: it is missing for sure."""
@@ -338,6 +350,7 @@ class MissingCopies:
             FAILED.add(1)
             self._repairing.note(f"none of {self.blobs_missing} missing blobs can be repaired: {error}")
             self._keep_partial(blob, pieces)
+            self._count_down()
             # No reachable node has it, or the disk is full: both may change, and the status page shows the count.
             attempt = 0 if len(pieces) > pieces_count else task.attempt
             self._queue(blob, attempt + 1, backoff_seconds(attempt))
@@ -361,6 +374,7 @@ class MissingCopies:
         await self._ports.blobs.put(blob.digest, data, queries.gc_epoch(self._ports.registry.view()))
         REPAIRED.add(1)
         REPAIRED_BYTES.add(blob.length)
+        self._count_down(blob.length)
         self._repairing.note("")
 
     async def _fetch(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> list[Bytes]:
@@ -392,24 +406,46 @@ class MissingCopies:
             await caught_up(self._ports)
             self._has_caught_up = True
         rescans_count, scheme = self._rescans_count, copy_scheme(self._ports.registry.view())
-        self._has_dropped = False
+        self._has_dropped, self._owed_bytes, self._is_counted = False, 0, False
         if scheme is not None:
             partitions = map(Partition, range(limits.partitions_count))
             own = [partition for partition in partitions if self._ports.node in scheme.homes(partition)]
             ranks = {partition: self._rank(partition) for partition in own}
             for rank in sorted(set(ranks.values())):
-                await self._scan_and_sweep([partition for partition in own if ranks[partition] == rank])
+                await self._scan_and_sweep([partition for partition in own if ranks[partition] == rank], own)
         self.reconciling = scheme is None or self._rescans_count != rescans_count or self._overflows()
         self.is_in_doubt = (self.is_in_doubt and self.reconciling) or self._overflows()
+        self._is_counted = scheme is not None
+        self._count_down()
 
-    async def _scan_and_sweep(self, partitions: Sequence[Partition]) -> None:
+    async def _count_all(self, partitions: Sequence[Partition]) -> None:
+        """Before a scan waits for its fetches, find out how much lies ahead of it."""
+
+        async def check(blobs: Sequence[BlobRef]) -> None:
+            self._owe(await self._ports.blobs.missing(blobs))
+
+        if not self._is_counted:
+            self._owed_bytes = 0
+            await self._scan(partitions, check)
+            self._is_counted = True
+            self._count_down()
+
+    def _owe(self, lacking: Sequence[BlobRef]) -> None:
+        if not self._is_counted:
+            self._owed_bytes += sum(blob.length for blob in lacking)
+            self.progress.countdowns[NODE_COPIES].note(self._owed_bytes, is_counting=True)
+
+    async def _scan_and_sweep(self, partitions: Sequence[Partition], own: Sequence[Partition]) -> None:
         """Queue what is missing. Where many blobs lie on the hard disks of others, fetch these in their order first."""
         sweeps = self._sweeps = PeerSweeps(self._ports, self._throttle)
         changes_count = self._rescans_count - self._overflows_count
 
         async def check(blobs: Sequence[BlobRef]) -> None:
-            lacking = [blob for blob in await self._ports.blobs.missing(blobs) if not self.is_wanted(blob)]
-            for blob in await sweeps.add([blob for blob in lacking if self._ports.carrier.find(blob.digest) is None]):
+            lacking = [b for b in await self._ports.blobs.missing(blobs) if self._ports.carrier.find(b.digest) is None]
+            self._owe(lacking)
+            for blob in await sweeps.add([blob for blob in lacking if not self.is_wanted(blob)]):
+                if len(self._known) >= limits.repair_queue_max:
+                    await self._count_all(own)
                 await self._note_with_room(blob)
 
         def is_current() -> bool:
@@ -417,13 +453,16 @@ class MissingCopies:
 
         def on_stored(blobs: Sequence[BlobRef]) -> bool:
             REPAIRED.add(len(blobs))
-            REPAIRED_BYTES.add(sum(blob.length for blob in blobs))
+            REPAIRED_BYTES.add(size := sum(blob.length for blob in blobs))
+            self._count_down(size)
             return is_current()
 
         try:
             await self._scan(partitions, check)
             if not sweeps.counts:
                 return
+            self._is_counted |= len(partitions) == len(own)
+            await self._count_all(own)
             await sweeps.fetch(self.is_wanted, on_stored)
         finally:
             sweeps.counts.clear()

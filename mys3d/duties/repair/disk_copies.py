@@ -12,6 +12,7 @@ import math
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from operator import attrgetter
 from pathlib import PurePath
 from typing import Final
 
@@ -20,6 +21,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
 from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.progress import DISK_COPIES
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.repair.sweep import Sweep
 from mys3d.duties.tiering import moves_wait
@@ -85,7 +87,7 @@ class DiskCopying:
         self._is_polling = False
         self._left_at_last_retry = math.inf  # `_leaving_count` then; infinite after a change of the disks
         self._unconfirmed: Final[set[Partition]] = set()  # with a second copy that the other machine has not confirmed
-        self._bytes_most = 0  # that the running round had to copy and move
+        self._countdown: Final = missing.progress.countdowns[DISK_COPIES]
         self.duty: Final = Duty(ports, "disk-copies", self._look, self._rest_seconds)
         ports.disks.subscribe_suspicions(self._on_suspicion)
         ports.disks.subscribe_unfinished(self._on_unfinished)
@@ -484,6 +486,7 @@ class DiskCopying:
         """Take a step, and rest after it if there were requests meanwhile."""
         began, requests_count = trio.current_time(), self._ports.disks.requests_count
         await step(argument)
+        self._countdown.note_step()
         factor = 0 if self._ports.disks.requests_count == requests_count else rest_factor
         await trio.sleep(min(factor * (trio.current_time() - began), limits.disk_rest_seconds_max))
 
@@ -568,21 +571,21 @@ class DiskCopying:
     def _report(self) -> None:
         report, every = self._ports.copies, self._known.values()
         report.wanted_count = self._ports.disks.copies_count
-        report.least_count = min(known.least_count for known in every)
+        report.least_count = min(map(attrgetter("least_count"), every))
         report.is_checking = bool(self._stale) and len(self._serving()) > 1
-        report.blobs_lacking = sum(known.blobs_lacking for known in every)
-        report.bytes_lacking = sum(known.bytes_lacking for known in every)
-        report.bytes_moving = sum(known.bytes_moving for known in every)
+        report.blobs_lacking = sum(map(attrgetter("blobs_lacking"), every))
+        report.bytes_lacking = sum(map(attrgetter("bytes_lacking"), every))
+        report.bytes_moving = sum(map(attrgetter("bytes_moving"), every))
         self._ports.coding.awaits_conversion &= report.blobs_lacking > 0
         self._is_first_check &= not report.blobs_lacking
         is_first = self._is_first_check and report.is_checking
         report.is_rechecking = is_first and self._scrub.complete_copies == self._goal()
         left_bytes = report.bytes_lacking + report.bytes_moving
-        self._bytes_most = max(self._bytes_most, left_bytes) if left_bytes else 0
+        self._countdown.note(left_bytes, is_counting=report.is_checking)
         self._obstacle = self._obstacle if left_bytes else ""
         report.is_stuck = bool(self._obstacle)
         report.obstacle = self._obstacle or self._waiting_for
         if self._possible_count < report.wanted_count and not report.obstacle:
             report.obstacle = f"{report.wanted_count} disks are needed, and {self._possible_count} in service"
-        compared = 1 - len(self._stale) / len(every) if report.is_checking else None
-        self.duty.work.share = 1 - left_bytes / self._bytes_most if left_bytes and compared is None else compared
+        done = 1 - left_bytes / max(left_bytes, self._countdown.total_bytes) if left_bytes else None
+        self.duty.work.share = 1 - len(self._stale) / len(every) if report.is_checking else done

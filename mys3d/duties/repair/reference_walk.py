@@ -4,11 +4,12 @@ Each page comes from rows that are at least as new as those at the start of the 
 """
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
 from mys3d import limits
 from mys3d.model.body import BlobRef
-from mys3d.model.digest import Digest
+from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import Partition
 from mys3d.model.shards import Form
 from mys3d.ports import Ports
@@ -44,12 +45,13 @@ def next_references(cursor: Cursor, limit: int, form: Form) -> Callable[[Reader]
         partitions, after = cursor
         found: list[BlobRef] = []
         left_count = limit
-        for position, partition in enumerate(partitions):
-            page = references.of_form(reader, partition, after, left_count, form)
+        for offset, adjacent in groupby(enumerate(partitions), lambda each: each[1] - each[0]):  # they share a cursor
+            first, *others = (partition for _, partition in adjacent)
+            page = references.of_form(reader, first, after, left_count, form, Partition(first + len(others)))
             found += page.blobs
             left_count -= page.rows_count
-            if not left_count:
-                return found, Cursor(partitions[position:], page.last)
+            if page.last is not None and not left_count:
+                return found, Cursor(partitions[partition_of(page.last) - offset :], page.last)
             after = None
         return found, None
 

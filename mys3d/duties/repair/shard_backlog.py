@@ -7,6 +7,7 @@ What it writes into `ports.coding` is never too optimistic. A loss counts at onc
 import math
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cache
 from typing import Final, NamedTuple
 
 import trio
@@ -19,6 +20,7 @@ from mys3d.model.names import Partition
 from mys3d.model.shards import CodedTotals, CodingPlan, DirectoryId, ShardAt, Slots, shard_bytes
 from mys3d.ports import DirectoryUsage, Ports
 from mys3d.registry.coding_plans import bits_of
+from mys3d.runtime.countdown import Countdown
 
 
 class OwnSlot(NamedTuple):
@@ -58,16 +60,19 @@ _NO_SLOTS: Final = OwnSlots()
 
 
 def add_gap(tallies: Tallies, gap: Gap) -> None:
+    """The gap has a slot."""
+    found, size = tallies.setdefault(partition_of(gap.blob.digest), {}), shard_bytes(gap.blob.length)
     for slot in gap.slots:
-        tally = tallies.setdefault(partition_of(gap.blob.digest), {}).setdefault(slot, Tally())
+        tally = found.get(slot) or found.setdefault(slot, Tally())
         tally.shards_count += 1
-        tally.bytes_count += shard_bytes(gap.blob.length)
+        tally.bytes_count += size
 
 
 class ShardBacklog:
     """Nothing here awaits."""
 
-    def __init__(self, ports: Ports) -> None:
+    def __init__(self, ports: Ports, countdown: Countdown) -> None:
+        self.countdown: Final = countdown
         self.plan: CodingPlan | None = None
         self.is_level = False  # True once everything is applied that was committed before this start
         self.resets_count = 0  # events after which a running scan is not worth finishing
@@ -79,6 +84,7 @@ class ShardBacklog:
         self._ports: Final = ports
         self._own: Final[dict[Partition, OwnSlots]] = {}
         self._doubted: Final[set[Partition]] = set()  # stale or being counted, and shards of `base` may be missing
+        self._uncounted: Final[set[Partition]] = set()  # stale, or being counted
         self._totals = CodedTotals()
         self._lacking: dict[DirectoryId, set[Partition]] = {}
         self._published_at = -math.inf  # on the clock of trio
@@ -95,21 +101,22 @@ class ShardBacklog:
         """Take over the plan as it is applied here. Only partitions with new slots are counted again."""
         before, self.plan, self._totals = self.plan, plan, totals
         self.resets_count += (plan and plan.number) != (before and before.number)
+        own_slots = cache(self._own_slots)  # many partitions have the same rows
         for number in range(limits.partitions_count):
-            rows = _rows(plan, number)
-            if any(new is not old for new, old in zip(rows, _rows(before, number), strict=True)):
-                self._set_slots(Partition(number), *rows)
+            (base, target), (old_base, old_target) = _rows(plan, number), _rows(before, number)
+            if base is not old_base or target is not old_target:
+                self._set_slots(Partition(number), own_slots(base), own_slots(target))
         self.publish()
 
-    def _set_slots(self, partition: Partition, base_row: Slots, target_row: Slots) -> None:
-        base, target = (
-            tuple(OwnSlot(slot.number, slot.place.directory) for slot in row if slot.place.node == self._ports.node)
-            for row in (base_row, target_row)
-        )
+    def _own_slots(self, row: Slots) -> tuple[OwnSlot, ...]:
+        return tuple(OwnSlot(slot.number, slot.place.directory) for slot in row if slot.place.node == self._ports.node)
+
+    def _set_slots(self, partition: Partition, base: tuple[OwnSlot, ...], target: tuple[OwnSlot, ...]) -> None:
         old, new = self.slots(partition), OwnSlots(base, target, tuple(dict.fromkeys((*base, *target))))
         self._own[partition] = new
         if self._totals.blobs_count and not set(new.wanted) <= set(old.wanted):
             self.stale.add(partition)
+            self._uncounted.add(partition)
             if not set(base) <= set(old.wanted):  # after a start, or a directory has come from another node
                 self._doubted.add(partition)
         self._set_missing(partition, self.missing.get(partition, {}))
@@ -125,6 +132,7 @@ class ShardBacklog:
         for partition in self._own if partitions is None else partitions:
             if self.slots(partition).wanted:
                 self.stale.add(partition)
+                self._uncounted.add(partition)
                 self._doubted.add(partition)
         self._ports.coding.is_checking |= bool(self._doubted)
 
@@ -137,10 +145,12 @@ class ShardBacklog:
         scanned, self.scanned = self.scanned, frozenset()
         if found is None:
             self.stale.update(scanned)
+            self._uncounted.update(scanned)
             return
         for partition in sorted(scanned - self.stale):
             self._set_missing(partition, found.get(partition, {}))
             self._doubted.discard(partition)
+            self._uncounted.discard(partition)
         self.look_at_disks()
         self.publish(is_urgent=not self.stale)
 
@@ -168,12 +178,13 @@ class ShardBacklog:
             self.publish(is_urgent=not self.singles)
 
     def note_stored(self, blob: BlobRef, slots: Sequence[OwnSlot]) -> None:
-        """Show the progress of a scan. The last shard of a slot counts until the scan ends."""
+        """Show the progress of a scan. The last shard of a slot of `base` counts as missing until the scan ends."""
+        partition, size = partition_of(blob.digest), shard_bytes(blob.length)
+        tallies, base = self.missing.get(partition, {}), self.slots(partition).base
         for slot in slots:
-            tally = self.missing.get(partition_of(blob.digest), {}).get(slot)
-            if tally is not None and tally.shards_count > 1:
-                tally.shards_count -= 1
-                tally.bytes_count = max(1, tally.bytes_count - shard_bytes(blob.length))
+            if (tally := tallies.get(slot)) is not None and (tally.shards_count > 1 or slot not in base):
+                tally.shards_count = max(1, tally.shards_count - 1)
+                tally.bytes_count = max(1, tally.bytes_count - size)
         self.publish(is_urgent=False)
 
     def look_at_disks(self) -> None:
@@ -198,19 +209,22 @@ class ShardBacklog:
         status = self._ports.coding
         status.shards_missing = status.bytes_missing = status.bytes_coming = 0
         for partition, tallies in (*self.missing.items(), *singles.items()):
+            base = set(self.slots(partition).base)
             for slot, tally in tallies.items():
-                if slot not in self.slots(partition).base:
+                if slot not in base:
                     status.bytes_coming += tally.bytes_count
                 elif slot.directory in self.serving:
                     status.shards_missing += tally.shards_count
                     status.bytes_missing += tally.bytes_count
                     self._lacking.setdefault(slot.directory, set()).add(partition)
-        uncounted = (self.slots(partition) for partition in self.stale if partition not in self.missing)
+        uncounted = (self.slots(partition) for partition in self._uncounted if partition not in self.missing)
         slot_bytes = self._totals.bytes_count / limits.partitions_count / limits.data_shards_count
         status.bytes_coming += int(slot_bytes * sum(len(each.wanted) - len(each.base) for each in uncounted))
         status.lacking = {directory: bits_of(self._lacking[directory]) for directory in sorted(self._lacking)}
         status.plan_number = 0 if self.plan is None else self.plan.number
         status.is_checking = self.plan is not None and (bool(self._doubted) or not self.is_level)
+        left_bytes = max(status.bytes_missing + status.bytes_coming, bool(self.awaited))
+        self.countdown.note(left_bytes, is_counting=bool(self._uncounted) or not self.is_level)
 
 
 def _rows(plan: CodingPlan | None, partition: int) -> tuple[Slots, Slots]:

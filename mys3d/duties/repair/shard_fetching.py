@@ -112,9 +112,13 @@ class ShardFetcher:
     async def fetch_all(
         self, gaps: Sequence[Gap], sources: Mapping[Digest, Sources], refusals: Mapping[DirectoryId, str]
     ) -> list[Fetched]:
-        """As `fetch`, for a group. A blob that cannot be rebuilt with the others is fetched alone."""
+        """As `fetch`, for a group. A blob that cannot be rebuilt with the others is searched for, and fetched alone."""
         slots = {gap.blob: _taking(gap, refusals) for gap in gaps}
         rebuilt = await self._rebuild_here({blob: _numbers(each) for blob, each in slots.items()}, sources)
+        failed = [b for b in slots if b not in rebuilt and sources[b.digest].to_compute(_numbers(slots[b]))]
+        if failed:
+            with suppress(Unavailable):  # the fetch meets the error too
+                sources = {**sources, **await locate(self._ports, failed)}
         return [
             Fetched(gap, slots[gap.blob], {shard.number: shard for shard in rebuilt[gap.blob]}, "")
             if gap.blob in rebuilt
@@ -131,7 +135,10 @@ class ShardFetcher:
         await self.throttle.wait(size := sum(blob.length for blob in local))
         began = trio.current_time()
         async with self._rebuilding:
-            read = await self._ports.shards.read_all([(blob.digest, each) for blob in local for each in local[blob]])
+            try:
+                read = await self._ports.shards.read_all([(blob.digest, n) for blob in local for n in local[blob]])
+            except Unavailable:  # each blob is fetched alone
+                return {}
             self.throttle.fetched(size, trio.current_time() - began)
             work = [
                 Rebuild(blob, {number: read[blob.digest, number] for number in here}, wanted[blob])
@@ -147,7 +154,7 @@ class ShardFetcher:
         shares: dict[DirectoryId, list[Shard]] = {}
         for each in fetched:
             for slot in each.slots:
-                if slot.number in each.shards:
+                if slot.number in each.shards and not refusals.get(slot.directory):
                     shares.setdefault(slot.directory, []).append(each.shards[slot.number])
         written: set[DirectoryId] = set()
 
@@ -255,7 +262,8 @@ async def _copy(
                 shard = await holder_of(ports, node).read_whole(blob.digest, number)
                 if shard is not None and (shard.digest, shard.number, len(shard.data)) == (blob.digest, number, size):
                     throttle.fetched(size, trio.current_time() - began)
-                    await check_pieces([shard], node)
+                    if node != ports.node:  # a read here has just compared these very bytes with their digests
+                        await check_pieces([shard], node)
                     shards[number] = shard
                     OBTAINED.add(1, "copied")
                     break

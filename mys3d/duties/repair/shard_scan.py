@@ -2,9 +2,11 @@
 
 A directory that is full, has failed or hangs costs one attempt in a scan, and the other directories get their shards.
 On hard disks, a repair first lists the blobs of all its partitions, and then takes them in the order of a disk.
+While one run of them is computed, the disks write the one before and then read the next one.
 """
 
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from heapq import heappop, heappush
 from struct import Struct
@@ -15,8 +17,9 @@ import trio
 from mys3d import limits
 from mys3d.duties.cluster_load import ClusterLoad
 from mys3d.duties.repair.reference_walk import Interrupted, walk
-from mys3d.duties.repair.shard_backlog import Gap, OwnSlots, ShardBacklog, Tallies, add_gap
-from mys3d.duties.repair.shard_fetching import Fetched, Outcome, ShardFetcher, locate
+from mys3d.duties.repair.shard_backlog import Gap, ShardBacklog, Tallies, add_gap
+from mys3d.duties.repair.shard_fetching import Fetched, Outcome, ShardFetcher, Sources, locate
+from mys3d.duties.repair.shard_holdings import Holding, Holdings
 from mys3d.engine.survey import lost_for_good
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRange, BlobRef
@@ -24,10 +27,13 @@ from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId, Form, ShardAt
 from mys3d.ports import Ports
-from mys3d.ports.shards import ShardNumbers
 from mys3d.registry import queries
 
-_ENTRY: Final = Struct(">III32sI")  # directory, volume, offset, digest, length: a tuple would take three times as much
+# Directory, volume, offset, digest, length, and the number of its holding: a tuple would take three times as much.
+_ENTRY: Final = Struct(">III32sII")
+
+_Work = dict[BlobRef, Holding]
+_Store = Callable[[Sequence[Fetched]], Awaitable[None]]
 
 
 class ShardScan:
@@ -47,84 +53,130 @@ class ShardScan:
         self._resets_count: Final = backlog.resets_count
         self._rested_at = trio.current_time()
         self._refusals: Final[dict[DirectoryId, str]] = {}  # nothing more is fetched for these directories
-        self._indexed: tuple[Partition, dict[DirectoryId, ShardNumbers]] | None = None  # held of the current partition
-        self._is_ordered = False
+        self._holdings: Final = Holdings(ports, backlog)
+        self._outcomes: Final[list[Outcome]] = []  # whose failures are not noted yet
 
     async def count(self) -> None:
         """Compare the rows with the indexes."""
 
         async def visit(blobs: list[BlobRef]) -> None:
-            for gap in await self._gaps(blobs):
-                add_gap(self.left, gap)
+            await self._pause()
+            for blob, holding in zip(blobs, await self._holdings.of(blobs), strict=True):
+                if holding.absent:
+                    add_gap(self.left, Gap(blob, holding.absent))
 
-        await self._walk(visit)
+        await self._scan(partial(walk, self._ports, self.partitions, Form.SHARDS, visit))
 
     async def repair(self, fetcher: ShardFetcher, verified: Collection[Partition]) -> None:
         """Restore what is missing. Of the `verified` partitions, the target shards that are held are read too."""
-
-        async def visit(blobs: list[BlobRef]) -> None:
-            gaps = await self._gaps(blobs)
-            for start in range(0, len(gaps), limits.form_blobs_max):
-                await self._note_failures(await self._restore(fetcher, gaps[start : start + limits.form_blobs_max]))
-
         self.complete.update(verified)
-        self._is_ordered = self._ports.order.hard_disks_count > 0
-        await self._walk(visit)
+        work = self._in_disk_order if self._ports.order.hard_disks_count else self._in_pages
+        await self._scan(partial(work, fetcher))
 
-    async def _walk_in_order(self, visit: Callable[[list[BlobRef]], Awaitable[None]]) -> None:
-        """Visit the same blobs as `walk`, in runs. Those of which no shard is on a hard disk here come first."""
-        entries: list[bytes] = []  # a heap: one large sort would block the loop
-
-        async def note(blobs: list[BlobRef]) -> None:
-            await self._pause()
-            positions = await self._ports.order.positions([blob.digest for blob in blobs])
-            for blob, at in zip(blobs, positions, strict=True):
-                heappush(entries, _ENTRY.pack(*(at or (0, 0, 0))[:3], blob.digest, blob.length))
-
-        await walk(self._ports, self.partitions, Form.SHARDS, note)
-        while entries:
-            run, room_bytes = list[BlobRef](), limits.shard_run_bytes
-            while entries and ((blob := BlobRef(*_ENTRY.unpack(entries[0])[3:])).length <= room_bytes or not run):
-                room_bytes -= blob.length
-                run.append(blob)
-                heappop(entries)
-            await self._pause()
-            if self._backlog.stale:  # something may be more urgent, and this scan can take hours
-                raise Interrupted
-            view = self._ports.registry.view()
-            run = [blob for blob in run if queries.form_of(view, blob.digest) is Form.SHARDS]
-            await self._read_ahead(run)
-            await visit(run)
-
-    async def _read_ahead(self, blobs: Sequence[BlobRef]) -> None:
-        """Of the blobs that will get a shard: all shards if they are to be verified, else those that decode it."""
-        self._backlog.look_at_disks()
-        taking = {name for name, each in self._backlog.serving.items() if each.is_writable}
-        taking.difference_update(name for name, why in self._refusals.items() if why)
-        verified, decoded = list[Digest](), list[BlobRange]()
-        for blob in blobs:
-            slots = self._backlog.slots(partition := partition_of(blob.digest)).wanted
-            if any(slot.directory in taking and not self._ports.shards.holds(slot.of(blob.digest)) for slot in slots):
-                if partition in self.complete:
-                    verified.append(blob.digest)
-                else:
-                    decoded.append(BlobRange(blob, 0, blob.length))
-        await self._ports.order.read_shards_ahead(verified)
-        await self._ports.order.read_ahead(decoded)
-
-    async def _walk(self, visit: Callable[[list[BlobRef]], Awaitable[None]]) -> None:
+    async def _scan(self, work: Callable[[], Awaitable[None]]) -> None:
         found = None
         self._backlog.begin_scan(self.partitions)
         try:
             if queries.coded_totals(self._ports.registry.view()).blobs_count:
-                if self._is_ordered:
-                    await self._walk_in_order(visit)
-                else:
-                    await walk(self._ports, self.partitions, Form.SHARDS, visit)
+                await work()
             await self._pause()
             found = self.left
         finally:
             self._backlog.end_scan(found)
+
+    async def _in_pages(self, fetcher: ShardFetcher) -> None:
+        async def visit(blobs: list[BlobRef]) -> None:
+            items = list((await self._work_among(blobs)).items())
+            for start in range(0, len(items), limits.form_blobs_max):
+                work = dict(items[start : start + limits.form_blobs_max])
+                await self._mend(fetcher, work, partial(self._store, fetcher))
+                await self._settle()
+
+        await walk(self._ports, self.partitions, Form.SHARDS, visit)
+
+    async def _in_disk_order(self, fetcher: ShardFetcher) -> None:
+        """A disk never reads and writes at once, which would cost it a seek for each record."""
+        runs = await self._runs()
+        run, unwritten = next(runs, {}), list[Fetched]()
+
+        async def keep(some: Sequence[Fetched]) -> None:
+            await trio.lowlevel.checkpoint()
+            unwritten.extend(some)
+
+        async def use_disks(fetched: Sequence[Fetched], following: _Work) -> None:
+            await self._store(fetcher, fetched)
+            await self._read_ahead(following)
+
+        await self._read_ahead(run)
+        while run:
+            following, fetched = next(runs, {}), unwritten.copy()
+            unwritten.clear()
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(use_disks, fetched, following)
+                stop = await _error_of(self._mend(fetcher, run, keep))
+            places = {blob: place for place, blob in enumerate(run)}
+            unwritten.sort(key=lambda each: places[each.gap.blob])
+            if following and self._backlog.stale:  # something may be more urgent, and this scan can take hours
+                stop = stop or Interrupted()
+            if stop is not None or not following:
+                await self._store(fetcher, unwritten)
+            if stop is not None:
+                raise stop
+            await self._settle()
+            run = following
+
+    async def _runs(self) -> Iterator[_Work]:
+        """The work of all partitions, in the order of a disk. Blobs without a shard on a hard disk here come first."""
+        entries: list[bytes] = []  # a heap: one large sort would block the loop
+        numbers: dict[Holding, int] = {}
+
+        async def note(blobs: list[BlobRef]) -> None:
+            work = await self._work_among(blobs)
+            positions = await self._ports.order.positions([blob.digest for blob in work])
+            for (blob, holding), at in zip(work.items(), positions, strict=True):
+                number = numbers.setdefault(holding, len(numbers))
+                heappush(entries, _ENTRY.pack(*(at or (0, 0, 0))[:3], blob.digest, blob.length, number))
+            self._note_step()
+
+        def runs(holdings: Sequence[Holding]) -> Iterator[_Work]:
+            run, room_bytes = _Work(), limits.shard_run_bytes
+            while entries:
+                *_, digest, length, number = _ENTRY.unpack(heappop(entries))
+                if run and length > room_bytes:
+                    yield run
+                    run, room_bytes = {}, limits.shard_run_bytes
+                run[BlobRef(digest, length)] = holdings[number]
+                room_bytes -= length
+            if run:
+                yield run
+
+        await walk(self._ports, self.partitions, Form.SHARDS, note)
+        return runs(list(numbers))
+
+    async def _work_among(self, blobs: Sequence[BlobRef]) -> _Work:
+        """Those of a page that lack a shard here, or are to be verified."""
+        await self._pause()
+        found = dict(zip(blobs, await self._holdings.of(blobs), strict=True))
+        for partition, absent in {(partition_of(blob.digest), each.absent) for blob, each in found.items()}:
+            target = self._backlog.slots(partition).target if partition in self.complete else ()
+            if any(self._backlog.obstacle_of(slot.directory) for slot in absent if slot in target):
+                self.complete.discard(partition)  # it cannot be reported, so nothing is read for that
+        return {blob: each for blob, each in found.items() if each.absent or partition_of(blob.digest) in self.complete}
+
+    async def _read_ahead(self, work: _Work) -> None:
+        """All shards of a blob that is to be verified, and else those that decode it, if it will get a shard."""
+        self._backlog.look_at_disks()
+        taking = {name for name, each in self._backlog.serving.items() if each.is_writable}
+        taking.difference_update(name for name, why in self._refusals.items() if why)
+        verified, decoded = list[Digest](), list[BlobRange]()
+        for blob, holding in work.items():
+            if partition_of(blob.digest) in self.complete:
+                verified.append(blob.digest)
+            elif any(slot.directory in taking for slot in holding.absent):
+                decoded.append(BlobRange(blob, 0, blob.length))
+        with suppress(Unavailable):  # the reads meet the error too
+            await self._ports.order.read_shards_ahead(verified)
+            await self._ports.order.read_ahead(decoded)
 
     async def _pause(self) -> None:
         """Let requests go first."""
@@ -138,95 +190,98 @@ class ShardScan:
         if self._resets_count != self._backlog.resets_count:
             raise Interrupted
 
-    async def _gaps(self, blobs: Sequence[BlobRef]) -> list[Gap]:
-        """Those of `blobs` of which a shard is missing here."""
-        gaps = []
+    def _note_step(self) -> None:
+        """A scan that lists or verifies for a long time has not stalled."""
+        if not self.obstacles:
+            self._backlog.countdown.note_step()
+
+    async def _mend(self, fetcher: ShardFetcher, work: _Work, store: _Store) -> None:
+        """Rebuilding comes first: the shards that it reads are verified by that, and need not be read again."""
+        await self._pause()
+        view, gaps = self._ports.registry.view(), list[Gap]()
+        work = {blob: each for blob, each in work.items() if queries.form_of(view, blob.digest) is Form.SHARDS}
+        for blob, (absent, _) in work.items():  # the plan may have given up a slot since the blob was listed
+            if slots := tuple(filter(self._backlog.slots(partition_of(blob.digest)).wanted.__contains__, absent)):
+                gaps.append(Gap(blob, slots))
+        await self._restore(fetcher, gaps, self._local_sources(work), store)
+        await self._restore(fetcher, await self._rotten(work), {}, store)
+
+    def _local_sources(self, work: _Work) -> dict[Digest, Sources]:
+        """Of the blobs whose shards need not be searched for: no other node has a slot, and enough of them are here."""
+        node, plan = self._ports.node, self._backlog.plan
+        if plan is None or plan.nodes != {node}:
+            return {}
+        enough = {each.numbers for each in work.values() if len(each.numbers) >= limits.data_shards_count}
+        sources = {numbers: Sources({number: [node] for number in numbers}, set(numbers)) for numbers in enough}
+        return {blob.digest: sources[each.numbers] for blob, each in work.items() if each.numbers in sources}
+
+    async def _rotten(self, work: _Work) -> list[Gap]:
+        """Verify the target shards that are held, of the partitions that may be reported.
+
+        Without a touch: the plan keeps these shards, and so many touches would keep the surplus too.
+        """
+        blobs, gaps = [blob for blob in work if partition_of(blob.digest) in self.complete], list[Gap]()
         for start in range(0, len(blobs), limits.shard_lookups_blobs):
             await self._pause()
-            found = [await self._look_up(blob) for blob in blobs[start : start + limits.shard_lookups_blobs]]
-            held = [
-                slot.of(blob.digest)
-                for (blob, absent), own in found
-                if partition_of(blob.digest) in self.complete
-                for slot in own.target
-                if slot not in absent
-            ]
-            rotten = await self._rotten(held) if held else set()
-            for (blob, absent), own in found:
-                slots = tuple(s for s in own.wanted if s in absent or s.of(blob.digest) in rotten) if rotten else absent
-                if slots:
-                    gaps.append(Gap(blob, slots))
+            held = {
+                blob: [s for s in self._backlog.slots(partition_of(blob.digest)).target if s not in work[blob].absent]
+                for blob in blobs[start : start + limits.shard_lookups_blobs]
+            }
+            asked = [ShardAt(blob.digest, *slot) for blob, slots in held.items() for slot in slots]
+            answers = iter(await self._ports.shards.have(asked, GcEpoch(0)) if asked else ())
+            for blob, slots in held.items():
+                if rotten := tuple(slot for slot in slots if not next(answers)):
+                    gaps.append(Gap(blob, rotten))
+            self._note_step()
         return gaps
 
-    async def _look_up(self, blob: BlobRef) -> tuple[Gap, OwnSlots]:
-        """The slots that lack their shard by the indexes, and all slots of the blob."""
-        digest, partition = blob.digest, partition_of(blob.digest)
-        if self._is_ordered:  # the next blob is of another partition
-            self._indexed = (partition, {})
-        elif self._indexed is None or self._indexed[0] != partition:
-            self._indexed = (partition, await self._ports.registry.scan(partial(_held, self._ports, partition)))
-        own = self._backlog.slots(partition)
-        bits = {directory: blobs.get(digest, 0) for directory, blobs in self._indexed[1].items()}
-        unlisted = [slot for slot in own.wanted if not bits.get(slot.directory, 0) >> slot.number & 1]
-        absent = tuple(slot for slot in unlisted if not self._ports.shards.holds(slot.of(digest)))
-        targets = (slot for slot in absent if slot in own.target) if partition in self.complete else ()
-        if any(self._backlog.obstacle_of(slot.directory) for slot in targets):
-            self.complete.discard(partition)  # it cannot be reported, so nothing is read for that
-        return Gap(blob, absent), own
-
-    async def _rotten(self, held: Sequence[ShardAt]) -> set[ShardAt]:
-        """Without a touch: the plan keeps these shards, and so many touches would keep the surplus too."""
-        answers = await self._ports.shards.have(held, GcEpoch(0))
-        return {at for at, is_good in zip(held, answers, strict=True) if not is_good}
-
-    async def _restore(self, fetcher: ShardFetcher, gaps: Sequence[Gap]) -> list[Outcome]:
-        """Several blobs at a time, as many as the throttle admits."""
-        backlog, refusals, outcomes = self._backlog, self._refusals, []
+    async def _restore(
+        self, fetcher: ShardFetcher, gaps: Sequence[Gap], sources: dict[Digest, Sources], store: _Store
+    ) -> None:
+        """Several blobs at a time, as many as the throttle admits. Blobs that are not in `sources` are searched for."""
+        if not gaps:
+            return
+        backlog, refusals = self._backlog, self._refusals
         backlog.look_at_disks()
         for directory in sorted({slot.directory for gap in gaps for slot in gap.slots}):
             refusals[directory] = refusals.get(directory) or backlog.obstacle_of(directory)
-        fetched = [gap.blob for gap in gaps if not all(refusals[slot.directory] for slot in gap.slots)]
-        sources = await locate(self._ports, fetched) if fetched else {}
+        unknown = [gap.blob for gap in gaps if gap.blob.digest not in sources and not self._is_refused(gap)]
+        sources = sources | (await locate(self._ports, unknown) if unknown else {})
         stop: Exception | None = None
-
-        unwritten: list[Fetched] = []  # of a run, which hard disks get in one write
-
-        async def store(some: Sequence[Fetched]) -> None:
-            for (gap, *_), outcome in zip(some, await fetcher.store(some, refusals), strict=True):
-                outcomes.append(outcome)
-                backlog.note_stored(gap.blob, [slot for slot in gap.slots if slot not in outcome.left.slots])
 
         async def restore(group: Sequence[Gap], size: int) -> None:
             try:
-                found = await fetcher.fetch_all(group, sources, refusals)
-                if self._is_ordered:
-                    unwritten.extend(found)
-                else:
-                    await store(found)
+                await store(await fetcher.fetch_all(group, sources, refusals))
             finally:
                 fetcher.throttle.release(size)
 
         def still_taken() -> Iterator[Gap]:
             for gap in gaps:
-                if all(refusals[slot.directory] for slot in gap.slots):
-                    outcomes.append(Outcome(gap, gap.slots, ""))
+                if self._is_refused(gap):
+                    self._outcomes.append(Outcome(gap, gap.slots, ""))
                 else:
                     yield gap
 
         async with trio.open_nursery() as nursery:
             for group, size in fetcher.groups(still_taken(), sources, refusals):
-                try:
-                    await self._pause()
-                except (Interrupted, Unavailable) as error:  # the fetches that have begun are finished
-                    stop = error
+                if (stop := await _error_of(self._pause())) is not None:  # the fetches that have begun are finished
                     break
                 await fetcher.throttle.admit(size)
                 nursery.start_soon(restore, group, size)
-        places = {gap.blob: place for place, gap in enumerate(gaps)}
-        await store(sorted(unwritten, key=lambda each: places[each.gap.blob]))
         if stop is not None:
             raise stop
-        return outcomes
+
+    def _is_refused(self, gap: Gap) -> bool:
+        return all(self._refusals[slot.directory] for slot in gap.slots)
+
+    async def _store(self, fetcher: ShardFetcher, fetched: Sequence[Fetched]) -> None:
+        for (gap, *_), outcome in zip(fetched, await fetcher.store(fetched, self._refusals), strict=True):
+            self._outcomes.append(outcome)
+            self._backlog.note_stored(gap.blob, [slot for slot in gap.slots if slot not in outcome.left.slots])
+
+    async def _settle(self) -> None:
+        await self._note_failures(self._outcomes)
+        self._outcomes.clear()
 
     async def _note_failures(self, outcomes: Sequence[Outcome]) -> None:
         """A report waits for every target shard, except those of blobs that no member can supply."""
@@ -251,5 +306,10 @@ class ShardScan:
         self.complete.difference_update(partition_of(blob.digest) for blob in unsupplied if blob.digest not in lost)
 
 
-def _held(ports: Ports, partition: Partition, _reader: object) -> dict[DirectoryId, ShardNumbers]:
-    return ports.shards.numbers(partition, is_held=True)
+async def _error_of(work: Awaitable[None]) -> Interrupted | Unavailable | None:
+    """In a nursery, the error would cancel the other tasks, and reach the caller in a group."""
+    try:
+        await work
+    except (Interrupted, Unavailable) as error:
+        return error
+    return None

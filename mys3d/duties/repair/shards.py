@@ -38,6 +38,7 @@ from mys3d.ports.asking import is_within_reach
 from mys3d.registry import queries, references
 from mys3d.registry.coding_plans import bits_of
 from mys3d.registry.commands import DropCodingPlan, ReportShards, SetCodingGoal, SetCodingPlan
+from mys3d.runtime.countdown import Countdown
 
 _PLAN_CHANGES: Final = (DropCodingPlan, ReportShards, SetCodingGoal, SetCodingPlan)
 _LOSS, _MOVE, _OUT_OF_REACH = range(3)  # the order in which partitions are repaired
@@ -59,10 +60,10 @@ def _lasting(why: str, attempt: int) -> str:
 class MissingShards:
     """The repair of shards on one node. It costs nothing without a plan."""
 
-    def __init__(self, ports: Ports, throttle: Throttle) -> None:
+    def __init__(self, ports: Ports, throttle: Throttle, countdown: Countdown) -> None:
         self._ports: Final = ports
         self._fetcher: Final = ShardFetcher(ports, throttle)
-        self._backlog: Final = ShardBacklog(ports)
+        self._backlog: Final = ShardBacklog(ports, countdown)
         self._load: Final = ClusterLoad(ports)
         self._stranded: Final = StrandedBlobs(ports)
         self._suspects: Final[dict[Digest, None]] = {}  # blobs whose shards are to be looked up, in order

@@ -32,6 +32,7 @@ _NAMES: Final = re.compile(
     | (refounding|rejoining|backup-tmp)(/.*)? | audit(/[\w.-]+)?
     | (alerts|conversion|disk-labels|filling|history|minio-access|mirrors|takeover)\.json(\.new)? | removed(\.new)?
     | audit\.(new|moved|\d+)(/.*)? | not-restored\.jsonl | volume-id | (blobs/)?mirror(/.*)?
+    | repair-progress\.json(\.new)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(
         (GENERATION|stamp\.json)(\.new)? | former(\.new)?(/.*)? | kept-[0-9a-f]{{12}}(/.*)?

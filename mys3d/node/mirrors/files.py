@@ -18,7 +18,15 @@ from mys3d.filesystem.durable import exists, list_matching, sync_folder, write_a
 from mys3d.filesystem.format_numbers import renumbered
 from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
-from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, LABELS_FILE, SCRUB_FILE
+from mys3d.node.files import (
+    ALERTS_FILE,
+    CHARTS_FILE,
+    CONVERSION_FILE,
+    FILLING_FILE,
+    LABELS_FILE,
+    PROGRESS_FILE,
+    SCRUB_FILE,
+)
 from mys3d.node.identity import founding, rebirth, rejoining
 from mys3d.node.minio_access import PREVIOUS_NAME
 from mys3d.node.mirror_lists.finding import FOLDER, LIST_NAME
@@ -31,8 +39,8 @@ _KEYS: Final = (
 )  # fmt: skip
 NAMES: Final = (
     *_KEYS, CREDENTIALS_NAME, LOOPBACK_NAME, REMEMBERED_NAME, founding.ROSTER_NAME, founding.BEGUN_NAME,
-    ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, LABELS_FILE, SCRUB_FILE, NODE_FILE, HISTORY_NAME,
-    PREVIOUS_NAME, IDENTITY_NAME,
+    ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, LABELS_FILE, PROGRESS_FILE, SCRUB_FILE, NODE_FILE,
+    HISTORY_NAME, PREVIOUS_NAME, IDENTITY_NAME,
 )  # fmt: skip
 
 Contents = dict[str, bytes | None]  # None: there is no such file

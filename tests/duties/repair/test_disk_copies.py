@@ -76,7 +76,7 @@ async def test_the_setting_counts_for_the_next_put_and_old_blobs_follow(make_gri
         await survive(grid, 2)
         assert (ports.disks.copies_count, ports.copies.wanted_count, ports.copies.least_count) == (3, 3, 1)
         await until(lambda: ports.copies == DiskCopies(3, 3))
-        assert counts(machine) == {3}
+        assert counts(machine) == {3} and grid[0].missing.progress.remaining() == {}
         await survive(grid, 1)
         await until(lambda: counts(machine) == {2} and ports.copies == DiskCopies(2, 2))
         await until(lambda: ports.duties["disk-copies"].share is None)
@@ -98,6 +98,8 @@ async def test_a_restart_relies_only_on_a_setting_that_was_reached(
             machine.rot(machine.preferred(0)[0], 0)
             await machine.read(0)
         await until(lambda: ports.copies.is_stuck == (change in ("raised", "lost")))
+        remaining = grid[0].missing.progress.remaining().values()
+        assert sum(each.left_bytes for each in remaining) == ports.copies.bytes_lacking
     machine.full = set()
     async with machine.started("abd" if change == "other disks" else "abc", ports.copies.wanted_count) as blobs:
         ports = replace(ports, blobs=blobs, disks=blobs.disks, copies=DiskCopies())

@@ -1,15 +1,19 @@
 """The status of the repair of shards is never too optimistic."""
 
+import trio
+
 from mys3d.duties.repair.shard_backlog import Gap, ShardBacklog, add_gap
 from mys3d.model.digest import partition_of
 from mys3d.registry import queries
+from mys3d.runtime.countdown import Countdown
 from tests.coding import directory_id
 from tests.duties.coded_grid import coded_grid, plan_of
 
 
 async def test_a_scan_that_breaks_off_or_is_overtaken_by_a_loss_proves_nothing(make_grid):
     grid, (blob,) = await coded_grid(make_grid, 4, blobs_count=1)
-    backlog, status, partition = ShardBacklog(grid[0].ports), grid[0].ports.coding, partition_of(blob.digest)
+    backlog = ShardBacklog(grid[0].ports, Countdown(trio.current_time))
+    status, partition = grid[0].ports.coding, partition_of(blob.digest)
     backlog.is_level = True
     backlog.follow(plan_of(grid), queries.coded_totals(grid[0].ports.registry.view()))
     backlog.begin_scan(set(backlog.stale))

@@ -128,3 +128,122 @@ async def test_hard_disks_are_repaired_in_their_order_and_in_runs_as_far_as_the_
 
 def without_room(usage):
     return replace(usage, directories=tuple(replace(each, room_bytes=1) for each in usage.directories))
+
+
+async def replace_disk(grid, *disks):
+    """The disks 4, 5 and so on take the places of these."""
+    successors = {disk: 4 + number for number, disk in enumerate(disks)}
+    for old, new in successors.items():
+        grid[0].blobs.shards.fail(directory_id(0, old))
+        grid[0].blobs.shards.add(directory_id(0, new))
+    places = [place(0, successors.get(disk, disk)) for disk in range(4)]
+    await set_plan(grid, rotating(places, len(plan_of(grid).base[0])), 1)
+
+
+def noting(monkeypatch, target, name, events, seconds=0.0):
+    """Each call takes so long, and is noted when it begins and when it ends."""
+    real = getattr(target, name)
+
+    async def slow(first, *others):
+        if first:
+            events.append((name, first))
+            await trio.sleep(seconds)
+            events.append(("end", name))
+        return await real(first, *others)
+
+    monkeypatch.setattr(target, name, slow)
+
+
+@pytest.mark.parametrize("is_hard_disk", [True, False])
+async def test_a_rebuild_on_one_machine_searches_for_nothing_and_verifies_every_shard_that_stays(
+    make_grid, autojump_clock, nursery, monkeypatch, is_hard_disk
+):
+    grid, blobs = await coded_grid(make_grid, 4, shards_count=16)
+    shards, events = grid[0].blobs.shards, []
+    if is_hard_disk:
+        give_hard_disk(grid[0], FakeOrder(blobs))
+    await replace_disk(grid, 3)
+    staying = {ShardAt(*name, directory_id(0, disk)) for disk in range(3) for name in shards_of(grid, 0, disk)}
+    for name in ("find", "read_all", "have"):
+        noting(monkeypatch, shards, name, events)
+    await start_shard_repair(grid, nursery)
+    await trio.sleep(10.0)
+    names = [name for name, _ in events if name != "end"]
+    assert names == sorted(names, reverse=True) and "find" not in names, "what a rebuild has read counts as verified"
+    assert sorted(map(repr, staying)) == sorted(repr(at) for name, ats in events if name == "have" for at in ats)
+    assert not plan_of(grid).moving and absent_shards(grid, *blobs) == []
+
+
+@pytest.mark.parametrize("rank", [0, -1])
+async def test_a_rotten_shard_is_replaced_before_the_report_whether_or_not_the_rebuild_reads_it(
+    make_grid, autojump_clock, nursery, rank
+):
+    grid, (blob,) = await coded_grid(make_grid, 4, blobs_count=1, shards_count=16)
+    give_hard_disk(grid[0], FakeOrder([blob]))
+    await replace_disk(grid, 3)
+    before = {disk: dict(shards_of(grid, 0, disk)) for disk in range(3)}
+    name, disk = sorted((name, disk) for disk in before for name in before[disk])[rank]
+    grid[0].blobs.shards.damage(ShardAt(*name, directory_id(0, disk)))
+    await start_shard_repair(grid, nursery)
+    await trio.sleep(10.0)
+    assert not plan_of(grid).moving and {disk: shards_of(grid, 0, disk) for disk in before} == before
+
+
+async def test_hard_disks_read_or_write_while_the_run_in_between_is_computed(
+    make_grid, autojump_clock, nursery, monkeypatch
+):
+    monkeypatch.setattr(limits, "shard_run_bytes", 1)
+    grid, blobs = await coded_grid(make_grid, 4, blobs_count=6)
+    order, events = give_hard_disk(grid[0], FakeOrder(blobs)), []
+    await replace_disk(grid, 3)
+    noting(monkeypatch, order, "read_shards_ahead", events, 1.0)
+    noting(monkeypatch, grid[0].blobs.shards, "put", events, 1.0)
+    noting(monkeypatch, grid[0].blobs.shards, "read_all", [], 2.0)
+    await start_shard_repair(grid, nursery)
+    await trio.sleep(1.0 + 6 * 2.0 + 1.0 + 0.5)
+    assert not plan_of(grid).moving
+    assert {name for name, _ in events[1::2]} == {"end"}, "a disk never does both at once"
+    assert [some[0] for name, some in events if name == "read_shards_ahead"] == [blob.digest for blob in blobs]
+    assert [some[0][1].digest for name, some in events if name == "put"] == [blob.digest for blob in blobs]
+
+
+@pytest.mark.parametrize("is_hard_disk", [True, False])
+@pytest.mark.parametrize("is_busy", [True, False])
+async def test_a_rebuild_rests_as_long_as_it_works_while_there_are_requests(
+    make_grid, autojump_clock, nursery, monkeypatch, is_hard_disk, is_busy
+):
+    monkeypatch.setattr(limits, "shard_run_bytes", 1)
+    monkeypatch.setattr(limits, "repair_fetches_max", 1)
+    monkeypatch.setattr(limits, "form_blobs_max", 1)
+    grid, blobs = await coded_grid(make_grid, 4, blobs_count=6)
+    if is_hard_disk:
+        give_hard_disk(grid[0], FakeOrder(blobs))
+    await replace_disk(grid, 3)
+    noting(monkeypatch, grid[0].blobs.shards, "read_all", [], 1.0)
+    await start_shard_repair(grid, nursery)
+    began = trio.current_time()
+    while plan_of(grid).moving:
+        grid[0].ports.pace.requested_bytes += is_busy
+        await trio.sleep(0.25)
+    assert trio.current_time() - began == pytest.approx(12.0 if is_busy else 6.0, abs=1.3)
+
+
+async def test_on_hard_disks_a_second_failure_puts_the_most_endangered_blobs_first_each_in_the_order_of_the_disk(
+    make_grid, autojump_clock, nursery, monkeypatch
+):
+    monkeypatch.setattr(limits, "shard_run_bytes", 1)
+    grid, blobs = await coded_grid(make_grid, 6, blobs_count=12, shards_count=14)
+    shards, written = grid[0].blobs.shards, []
+    give_hard_disk(grid[0], FakeOrder(blobs))
+    wipe(grid, 0, 1)
+    noting(monkeypatch, shards, "read_all", [], 1.0)
+    await start_shard_repair(grid, nursery)
+    await trio.sleep(1.5)
+    shards.fail(directory_id(0, 0))
+    await trio.sleep(0.9)  # what was computed is still written
+    lacking = [blob for blob in blobs if directory_id(0, 1) in {at.directory for at in absent_shards(grid, blob)}]
+    lacking.sort(key=lambda blob: -len(absent_shards(grid, blob)))
+    assert len({len(absent_shards(grid, blob)) for blob in lacking}) > 1
+    grid[0].blobs.subscribe_writes(written.append)
+    await trio.sleep(30.0)
+    assert list(dict.fromkeys(written)) == [blob.digest for blob in lacking]
