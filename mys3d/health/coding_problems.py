@@ -11,6 +11,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.health.reports import Reports
+from mys3d.health.shard_moves import move_of
 from mys3d.messages import Message
 from mys3d.messages.adapter import has_wording, recognize
 from mys3d.messages.units import size
@@ -178,16 +179,17 @@ def _wrong(reports: Reports) -> Iterator[Problem]:
 def _away(reports: Reports, node: NodeId) -> Problem:
     assert reports.plan is not None, "without a plan no shard is away"
     places, name = reports.shards.away_at(node), reports.named([node])
+    count = reports.shards.shards_count(places, reports.coded)
     if reports.needs_hardware(node):
         template = DISK_AWAY_NO_PLAN if node in reports.answers else AWAY_NO_PLAN
     elif node in reports.shards.stranded or reports.shards.unreadable_count:
         template = DISK_AWAY if node in reports.answers else AWAY
     else:
-        template = REBUILDING
+        template, count = REBUILDING, move_of(reports.plan, reports.coded, reports.answers).still_missing(count)
     return template.problem(
         name,
         _since(reports, places),
-        count=reports.shards.shards_count(places, reports.coded),
+        count=count,
         places=_named(reports, places),
         nodes=reports.named(reports.plan.awaited),
         why=reports.planning_obstacle.removesuffix("."),

@@ -14,6 +14,7 @@ from mys3d import limits
 from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding
 from mys3d.duties.erasure.planner import holders_of, places_for_shards, without_shards
 from mys3d.health.redundancy import disk_name
+from mys3d.health.shard_moves import move_of
 from mys3d.health.states import CodingState, GoalName, Idle, NodeCoding
 from mys3d.health.tolerance import Nodes, Spread, spread_of
 from mys3d.messages import Message
@@ -50,6 +51,7 @@ class ShardHealth:
     stranded: Nodes = frozenset()  # they have a place in `away` whose shards the plan does not move elsewhere
     unreadable_count: int = 0  # partitions with fewer than eight shards within reach
     needed: tuple[ShardPlace, ...] = ()  # those of `away` that have shards of such partitions
+    replaced: tuple[ShardPlace, ...] = ()  # those of `away` whose shards the plan rebuilds elsewhere
 
     def away_at(self, node: NodeId) -> list[ShardPlace]:
         return [place for place in self.away if place.node == node]
@@ -95,6 +97,7 @@ def shard_health(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus], up: Nod
         frozenset(place.node for place in away if place in _slots_counts(plan.target)),
         unreadable_count,
         needed,
+        tuple(place for place in away if place not in _slots_counts(plan.target)),
     )
 
 
@@ -172,6 +175,7 @@ def coding_state(
     to_convert = 0 if plan.goal is Goal.NONE else sum(each.bytes_to_convert for each in reports.values())
     is_counting = plan.goal is not Goal.NONE and any(each.is_counting for each in reports.values())
     has_percent = plan.goal is Goal.SHARDS and to_convert and not is_counting
+    replaced_count = health.shards_count(health.replaced, coded)
     return CodingState(
         is_on=is_on,
         goal=_GOALS[plan.goal],
@@ -194,6 +198,7 @@ def coding_state(
         bytes_to_move=sum(each.bytes_coming for each in reports.values()) if plan.moving else 0,
         waits_for=tuple(sorted(names.get(node, node) for node in plan.awaited)),
         obstacles=blockers,
+        shards_rebuilt=replaced_count - move_of(plan, coded, answers).still_missing(replaced_count),
     )
 
 

@@ -124,6 +124,24 @@ class CodingState(msgspec.Struct, frozen=True):
     bytes_to_move: int = 0  # estimated
     waits_for: tuple[str, ...] = ()  # names of nodes that have yet to receive shards in the rebalance
     obstacles: tuple[Message, ...] = ()  # why planning, repair or conversion waits, each with the name of its node
+    shards_rebuilt: int = 0  # estimated, of `shards_away`: they are in their new places, and do not count there yet
+
+
+TransferKind = Literal["shard-rebuild", "shard-rebalance", "disk-repair", "disk-rebalance", "node-copies"]
+TransferState = Literal["running", "counting", "stalled", "blocked", "node-down", "awaits-window", "awaits-conversion"]
+
+
+class Transfer(msgspec.Struct, frozen=True):
+    """A repair or a move of data that has not ended. Its figures are estimates, and say nothing about protection."""
+
+    kind: TransferKind
+    nodes: tuple[str, ...]  # names of those that receive data
+    state: TransferState
+    left_bytes: int  # still to be written
+    percent: int | None  # up to 99; None: it is not known
+    seconds_left: int | None  # None: it is not running, or its rate is not known
+    is_partial: bool  # further shards are out of reach, and this does not rebuild them
+    sentence: Message
 
 
 class NodeCoding(msgspec.Struct, frozen=True):

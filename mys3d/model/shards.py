@@ -7,7 +7,7 @@ A shard depends only on its blob and its number, and any eight different shards 
 import enum
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple, NewType
 
@@ -111,6 +111,7 @@ class CodingPlan:
     base: ShardTable  # where every coded blob is complete; equal to `target` for a partition that is not moving
     target: ShardTable
     awaited: Mapping[NodeId, frozenset[Partition]]  # the partitions that each node has yet to report; never empty sets
+    origin: ShardTable = field(default=(), compare=False, repr=False)  # `base` as this plan began; empty: not known
 
     @cached_property
     def moving(self) -> frozenset[Partition]:

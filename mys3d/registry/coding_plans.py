@@ -138,17 +138,17 @@ class _Table(tuple[Slots, ...]):
 
 @lru_cache(maxsize=4)  # every read of a coded blob needs it
 def _unpacked(state_row: bytes, tables_row: bytes) -> CodingPlan:
-    state, (base, target) = _state(state_row), _unpacked_tables(tables_row)
+    state, (origin, target) = _state(state_row), _unpacked_tables(tables_row)
     awaited = {node: partitions_of(bits) for node, bits in state.awaited}
     moving = frozenset[Partition]().union(*awaited.values())
-    base = _Table(base[at] if at in moving else slots for at, slots in enumerate(target)) if moving else target
-    return CodingPlan(state.number, state.survive, state.goal, base, target, awaited)
+    base = _Table(origin[at] if at in moving else slots for at, slots in enumerate(target)) if moving else target
+    return CodingPlan(state.number, state.survive, state.goal, base, target, awaited, origin)
 
 
 @lru_cache(maxsize=2)
 def _unpacked_tables(row: bytes) -> tuple[ShardTable, ShardTable]:
     found = _tables(row)
-    base = tuple(tuple(Slot(number, found.base_places[at]) for number, at in slots) for slots in found.base)
+    base = _Table(tuple(Slot(number, found.base_places[at]) for number, at in slots) for slots in found.base)
     return base, _Table(found.target.unpacked())
 
 

@@ -10,7 +10,16 @@ from mys3d.admin.calls.disks import StorageProgress
 from mys3d.admin.calls.imports import ImportState
 from mys3d.admin.calls.schedules import BackupState
 from mys3d.admin.calls.table import Request, Right, call
-from mys3d.health.states import CodingState, DiskState, MoveProgress, NodeCoding, Space, Tolerance, WindowState
+from mys3d.health.states import (
+    CodingState,
+    DiskState,
+    MoveProgress,
+    NodeCoding,
+    Space,
+    Tolerance,
+    Transfer,
+    WindowState,
+)
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize_error
 from mys3d.model.directories import DirectoryUsage, DiskCopies
@@ -117,6 +126,7 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     window: WindowState | None = None  # None: there is no maintenance window, and none is suggested
     disk_removal: StorageProgress | None = None  # of the nodes that are removing a disk; None: none is
     takeover: TakeoverState | None = None  # None: no node that answers has taken over a volume of MinIO
+    transfers: tuple[Transfer, ...] = ()  # the repairs and moves that have not ended
 
     @property
     def is_assessed(self) -> bool:

@@ -40,6 +40,7 @@ from mys3d.health.reports import Reports, collect_reports, machines_survived, to
 from mys3d.health.space import space_of
 from mys3d.health.states import Tolerance, mount_name
 from mys3d.health.takeover_problems import takeover_among, with_takeover
+from mys3d.health.transfers import transfers_of
 from mys3d.health.troubles import Trouble
 from mys3d.health.window import window_state
 from mys3d.messages import Message
@@ -96,6 +97,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         window=window_state(reports, now),
         disk_removal=removal_progress(reports),
         takeover=takeover,
+        transfers=transfers_of(reports, progress),
     )
 
 

@@ -29,6 +29,7 @@ from mys3d.config.minio_server import expanded
 from mys3d.health.states import DiskState, mount_name
 from mys3d.messages import Message
 from mys3d.messages.units import counted, size, span
+from mys3d.runtime.countdown import Countdown, Remaining
 
 _State = Protection | DiskList | Tiering  # the responses that have the progress
 
@@ -259,18 +260,17 @@ def _follow(data: str | None, poll: calls.Request[_State]) -> _State:
         announces=True,
         transient=(Exit.UNREACHABLE, Exit.TIMEOUT, Exit.NOT_FOUND, Exit.DENIED, Exit.FAILED),
     )
-    most_bytes, most_at = 0, 0.0
+    countdown = Countdown(time.monotonic)
 
     def progress_of(state: _State) -> Running | None:
-        nonlocal most_bytes, most_at
-        progress, now = state.progress, time.monotonic()
+        progress = state.progress
         is_working = len(progress.waits_for) > len(_postponed(progress))
         if not is_working and not progress.obstacles:
             return None
-        if progress.left_bytes > most_bytes:
-            most_bytes, most_at = progress.left_bytes, now
-        share = 1 - progress.left_bytes / most_bytes if progress.left_bytes else None
-        return Running(progress_line(progress, most_bytes, now - most_at), share, is_blocked=not is_working)
+        countdown.note(progress.left_bytes, is_counting=not progress.left_bytes)
+        remaining = countdown.remaining()
+        share = remaining.percent / 100 if progress.left_bytes else None
+        return Running(progress_line(progress, remaining), share, is_blocked=not is_working)
 
     return follow(job, lambda: call(admin_access(data), poll), progress_of).state
 
@@ -280,14 +280,15 @@ def _postponed(progress: StorageProgress) -> list[Message]:
     return [work for work in progress.waits_for if work.is_a("tiering.awaits-window")]
 
 
-def progress_line(progress: StorageProgress, most_bytes: int, seconds: float) -> str:
-    """`seconds`: since `most_bytes` were left. The time that remains is estimated from the rate so far."""
-    work, done_bytes = "; ".join(map(str, progress.waits_for)), most_bytes - progress.left_bytes
+def progress_line(progress: StorageProgress, remaining: Remaining) -> str:
+    """`remaining`: of all its bytes, as far as this command has followed them."""
+    work = "; ".join(map(str, progress.waits_for))
     if not work:
         return "; ".join(map(str, progress.obstacles))
-    if done_bytes <= 0 or not progress.left_bytes:
+    if not 0 < remaining.left_bytes < remaining.total_bytes:
         return work
-    return f"{100 * done_bytes // most_bytes} %, about {span(seconds * progress.left_bytes / done_bytes)} left: {work}"
+    time_left = "" if remaining.seconds is None else f", about {span(remaining.seconds)} left"
+    return f"{remaining.percent} %{time_left}: {work}"
 
 
 def plan_lines(plan: StoragePlan) -> Iterator[str]:

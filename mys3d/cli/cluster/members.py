@@ -193,6 +193,10 @@ def _follow(access: AdminAccess, act: Act, node: str) -> None:
 
 def _progress(status: calls.ClusterStatus, act: Act, node: str) -> Running:
     is_blocked, coding = bool(_why_blocked(status, act, node)), status.coding
+    kinds = ("node-copies",) if status.layout.progress else ("shard-rebuild", "shard-rebalance")
+    for each in status.transfers:
+        if each.kind in kinds and each.percent is not None:
+            return Running(str(each.sentence), each.percent / 100, is_blocked)
     if moving := status.layout.progress:
         return Running(f"moving copies: about {moving.percent} %", moving.percent / 100, is_blocked)
     if coding and coding.moving_partitions:

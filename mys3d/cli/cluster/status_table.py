@@ -80,6 +80,7 @@ def status_view(status: ClusterStatus, *, is_verbose: bool = False) -> Renderabl
     summary_lines = (_headline(status, status.sentence), *_space(status), *_problems(status, records), rich_text(""))
     tables = (_table(nodes, is_verbose), *_disks(nodes), rich_text(""))
     work = (
+        *_transfers(status),
         *_removal(status),
         *_import(status),
         *events,
@@ -99,7 +100,7 @@ def _plain_view(status: ClusterStatus, figures: Summary) -> RenderableType:
     head = (_headline(status, figures.sentence), space, backup, *_nodes_line(status))
     moving = [rich_text(f"nodes are changing{_moving(status.layout)}")] * status.layout.in_transition
     events = (rich_text(backlog_line(each)) for each in status.events)
-    work = (*moving, *_removal(status), *_import(status), *events, *_window(status))
+    work = (*moving, *_transfers(status), *_removal(status), *_import(status), *events, *_window(status))
     blank = rich_text("")
     table = (blank, _mounted_table(figures.disks, has_nodes=len(status.nodes) > 1)) if figures.disks else ()
     return Group(*head, *_problems(status, plain_problems(status)), *table, *[blank] * bool(work), *work)
@@ -233,6 +234,10 @@ def _problems(status: ClusterStatus, problems: Sequence[PlainProblem]) -> list[T
     return [rich_text(""), *lines] if lines else []
 
 
+def _transfers(status: ClusterStatus) -> list[Text]:
+    return [rich_text(str(each.sentence)) for each in status.transfers]
+
+
 def _removal(status: ClusterStatus) -> list[Text]:
     lines = waiting_lines(status.disk_removal) if status.disk_removal else ()
     return [_copyable(with_data(f"disk removal {line}")) for line in lines]
@@ -303,7 +308,7 @@ def _coding(status: ClusterStatus) -> list[Text]:
     data_count, parity_count = coding.data_shards, coding.parity_shards
     clauses = [] if coding.is_on else ["off"]
     if coding.coded_blobs or coding.goal == "shards":
-        missing_count = coding.shards_missing + coding.shards_away
+        missing_count = coding.shards_missing + coding.shards_away - coding.shards_rebuilt
         missing = f"{'about ' if coding.shards_away else ''}{counted(missing_count, 'shard')} missing"
         clauses.append(f"{data_count}+{parity_count}, {size(coding.coded_bytes)} coded, {missing}")
     lines = [f"erasure coding: {'; '.join(clauses) or 'on'}"]

@@ -38,7 +38,7 @@ def join_command(replaces: str, is_witness: bool) -> str:
 async def _nodes(visit: Visit) -> dict[str, Any]:
     status = await visit.visitor.ask(Status())
     nodes = by_name(status)
-    is_moving = status.layout.in_transition or (status.coding is not None and status.coding.moving_partitions > 0)
+    is_moving = status.layout.in_transition or bool(status.transfers)
     failures = [each for each in plain_problems(status) if each.record.kind == Kind.DISK_OFFLINE]
     pages_count = -(-len(nodes) // limits.console_nodes_max)
     number = min(visit.whole_in("page", 1, 10**6) or 1, pages_count)

@@ -20,6 +20,7 @@ from mys3d.health.states import DiskState
 from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
 from mys3d.ports import Mirror, Mirrors
+from mys3d.runtime.countdown import Remaining
 from tests.admin.monitoring.test_plain_problems import EIO, failing, status
 from tests.reports import coded, directory, disk, machine, reports, survive
 
@@ -115,8 +116,9 @@ def test_a_node_that_is_not_found_for_a_moment_is_asked_again(
 
 def test_the_time_that_is_left_follows_from_the_rate_so_far() -> None:
     progress = StorageProgress(300, (verbatim("n1 copies"),))
-    assert progress_line(progress, 400, 60.0) == "25 %, about 3 min left: n1 copies"
-    assert progress_line(progress, 300, 0.0) == "n1 copies"
+    assert progress_line(progress, Remaining(300, 400, 180)) == "25 %, about 3 min left: n1 copies"
+    assert progress_line(progress, Remaining(300, 400)) == "25 %: n1 copies"
+    assert progress_line(progress, Remaining(300, 300)) == "n1 copies"
 
 
 def test_without_a_number_it_shows_the_state(mys3d: Any, node: Node) -> None:
@@ -166,7 +168,7 @@ def test_erasure_coding_cannot_be_switched_on_and_off_at_once(mys3d: Any, node: 
 
 
 def test_a_wait_without_work_shows_its_obstacle_and_no_time() -> None:
-    assert progress_line(StorageProgress(16, (), (verbatim("n1 is full"),)), 100, 50.0) == "n1 is full"
+    assert progress_line(StorageProgress(16, (), (verbatim("n1 is full"),)), Remaining(16, 100, 9)) == "n1 is full"
 
 
 @pytest.mark.parametrize("left_bytes", [0, 5])

@@ -15,8 +15,10 @@ from mys3d.health.absent import LOST
 from mys3d.health.disks import disk_states
 from mys3d.health.problems import problems_of
 from mys3d.health.states import CodingState
+from mys3d.health.transfers import transfers_of
 from mys3d.messages.wire import from_either, to_plain
 from tests.cli.cluster.test_scrub import report
+from tests.health.test_transfers import ONE, receiving
 from tests.reports import coded, directory, disk, machine, moving_to, reports, survive
 
 
@@ -291,3 +293,11 @@ def test_what_the_removal_of_a_disk_waits_for_is_shown(nodes_count: int) -> None
     removal = {"waits_for": ["n1 empties a disk"], "obstacles": ["n2 does not answer: mys3d status"]}
     text = shown(nodes=[node("n1"), node("n2")][:nodes_count], disk_removal=removal)
     assert "disk removal in progress: n1 empties a disk\ndisk removal blocked: n2 does not answer" in text
+
+
+def test_both_views_show_the_progress_of_a_rebuild() -> None:
+    state = receiving(ONE, "n1", 150 * 10**6, 600)
+    fields = {"transfers": to_plain(transfers_of(state)), "coding": to_plain(state.coding)}
+    for text in (shown(**fields), tables(**fields)):
+        assert "rebuilding large objects on n1: 90 % done, 150 MB left, about 10 min to go\n" in text
+    assert "about 410 shards missing" in tables(**fields)

@@ -81,3 +81,14 @@ async def test_someone_who_may_only_see_the_status_sees_what_the_rest_needs(root
     for page in ("fault-tolerance", "cluster-settings", "alerts", "plan?node=n1&act=pause"):
         answer = await root.get(page)
         assert (answer.status, "You need the permission mys3d:" in answer.text) == (403, True)
+
+
+async def test_the_overview_and_the_nodes_show_the_progress_of_a_repair(root: Any, cluster: Any) -> None:
+    assert "% done" not in (await root.get("state")).text
+    cluster[0].ports.copies.bytes_lacking = 10**9
+    for left_bytes in (4 * 10**9, 10**9):
+        cluster[0].missing.progress.countdowns["disk-copies"].note(left_bytes)
+    for page in ("", "state", "nodes", "map"):
+        answer = await root.get(page)
+        assert "Making missing copies on the disks of n1: 75 % done, 1.0 GB left" in answer.text
+        assert '<progress max="100" value="75"' in answer.html
