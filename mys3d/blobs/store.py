@@ -200,13 +200,8 @@ class BlobStore:
             return await directory.reads.read(key, start, stop, seconds)
 
         directories = self._directories.each
-        if len(directories) > 1 and directories[0].index.has_shards and not self._may_have_row(digest):
-            return None  # a read of a coded blob asks for a copy first
         attempts = [(directories[0], math.inf)] if len(directories) == 1 else self._attempts(digest)
         return await read_first(self._directories, digest, attempts, read)
-
-    def _may_have_row(self, digest: Digest) -> bool:
-        return any(each.lookups.may_wait([digest]) or each.lookups.row_of(digest) for each in self._directories.each)
 
     def _attempts(self, digest: Digest) -> Iterator[tuple[BlobDirectory, float]]:
         """Where to read, and for how long. The holders come once more: one was slow, or has got the blob since."""

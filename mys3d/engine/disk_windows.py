@@ -76,8 +76,10 @@ class _Windowed:
 
 
 async def _is_one_coded_blob(ports: ObjectPorts, body: Body) -> bool:
-    """A read of all of it requests its shards from all disks at once anyway (blobs/joining.py)."""
-    return isinstance(body, InlineBlobs) and len(body.blobs) == 1 and await is_coded(ports, body.blobs[0])
+    """A read of all of it requests eight whole shards at once anyway."""
+    with suppress(Unavailable):  # a local copy may still be readable
+        return isinstance(body, InlineBlobs) and len(body.blobs) == 1 and await is_coded(ports, body.blobs[0])
+    return False
 
 
 async def read_ahead(ports: ObjectPorts, body: Body, size: int, position: int, stop: int) -> int:

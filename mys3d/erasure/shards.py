@@ -23,7 +23,7 @@ Buffer = bytes | bytearray | memoryview
 DATA_NUMBERS: Final = tuple(range(limits.data_shards_count))
 
 # Fresh memory costs four times as much as computing the parity in it.
-_buffers: Final = Buffers(limits.shard_buffers_kept_max, limits.sub_digest_bytes, limits.blob_bytes_max)
+_buffers: Final = Buffers(limits.shard_buffers_kept_max, limits.sub_digest_bytes, limits.shard_buffer_bytes)
 _taking: Final = threading.Lock()
 
 
@@ -115,8 +115,9 @@ def _derive(shards: Mapping[int, Buffer], wanted: Sequence[int]) -> dict[int, Bu
     held = tuple(sorted(shards))
     size = len(shards[held[0]])
     results: list[memoryview] = []
-    while count := min(len(wanted) - len(results), len(DATA_NUMBERS)):
-        room = _room(count * size)  # finding a free buffer costs more than computing a small shard
+    # Finding a free buffer costs more than computing a small shard. Each keeps its whole buffer in memory.
+    while count := min(len(wanted) - len(results), max(1, limits.shard_buffer_bytes // size)):
+        room = _room(count * size)
         results += [room[number * size : (number + 1) * size] for number in range(count)]
     isal.fastest()(reference.factors_of(held, tuple(wanted)), [shards[number] for number in held], results)
     return dict(zip(wanted, results, strict=True))

@@ -13,7 +13,8 @@ shards_max: Final = 32  # Data and parity shards of one blob in one plan.
 shard_places_max: Final = 256  # Directories in one plan, so that the plan fits into one command.
 form_blobs_max: Final = 256  # Blobs whose form one command changes.
 shard_questions_max: Final = 2048  # Shards or blobs in one request to another node.
-shard_buffers_kept_max: Final = 10  # Buffers of 4 MiB for computed shards that a process keeps for reuse.
+shard_buffer_bytes: Final = 512 * KIB  # A buffer for computed shards holds the largest one, or several smaller ones.
+shard_buffers_kept_max: Final = 80  # How many of these buffers a process keeps for reuse.
 erasure_recipes_kept_max: Final = 256  # Decoding matrices that are kept, one for each combination of shards.
 
 # Uploads to a single machine

@@ -50,7 +50,7 @@ def install_coding(patches: Patches) -> None:
     for name, value in LIMITS.items():
         patches.set(limits, name, value)
     patches.set(reader, "_STRETCH", PIECE_BYTES)
-    patches.set(shards, "_buffers", Buffers(4, PIECE_BYTES, limits.blob_bytes_max))
+    patches.set(shards, "_buffers", Buffers(4, PIECE_BYTES, limits.shard_buffer_bytes))
     for holder, name, wrap in _WATCHED:
         patches.set(holder, name, wrap(getattr(holder, name)))
 
