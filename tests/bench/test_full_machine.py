@@ -1,5 +1,6 @@
 """The campaign of a full machine: its verdict, the order of its steps, and a tiny run that is killed and resumed."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +11,7 @@ from bench.disks import ROOT
 from bench.full_machine import campaign, report
 from bench.full_machine.state import Cost, State, load
 from bench.full_machine.steps import FILTERS, INDEXES, REGISTRY, STEPS
+from mys3d import limits
 from tests.campaigns.sandbox import sandbox
 from tests.harness.disks import NotHere
 from tests.harness.waiting import eventually
@@ -48,6 +50,12 @@ def test_an_interrupted_step_comes_first_and_outgrown_sizes_are_skipped() -> Non
     state = State(objects_count=20, running=Cost("add", 20, 20), costs=[scrub(20, 1)])
     left = campaign.steps_left(state, [30, 10, 20], ["scrub", "gc"])
     assert left == [(20, "add"), (20, "gc"), (30, "fill"), (30, "gc"), (30, "scrub")]
+
+
+def test_every_scaled_limit_exists() -> None:
+    names = re.findall(r'"(\w+_\w+)"', (ROOT / "bench/full_machine/scaled/sitecustomize.py").read_text())
+    assert len(names) > 30
+    assert [name for name in names if not hasattr(limits, name)] == []
 
 
 def test_a_directory_with_other_files_is_refused(tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ SCALED = (
     # What makes a blob, a shard and a volume
     "blob_bytes_max", "sub_digest_bytes", "carried_bytes_max", "volume_bytes_max", "volume_bytes_min",
     "preallocation_bytes_min", "preallocation_bytes_max", "punch_bytes_min", "seal_early_bytes_min",
+    "shard_buffer_bytes",
     # The steps of reads
     "hash_batch_bytes", "read_piece_bytes", "read_piece_bytes_max", "read_ahead_from_bytes", "read_ahead_bytes_max",
     "read_ahead_step_bytes", "disk_window_from_bytes", "disk_window_bytes", "disk_window_bytes_max",
@@ -26,7 +27,8 @@ SCALED = (
 def scale() -> None:
     from mys3d import limits
 
-    changed = {name: getattr(limits, name) // DIVISOR for name in SCALED}
+    known = vars(limits)  # an earlier checkout lacks some
+    changed = {name: known[name] // DIVISOR for name in SCALED if name in known}
     changed["coded_bytes_min"] = limits.data_shards_count * changed["sub_digest_bytes"] + 1
     # These shards are smaller than a page, so no hole frees them. Compaction would do work that real ones do not cause.
     changed["compaction_dead_percent"] = 95
