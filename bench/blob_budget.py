@@ -25,7 +25,7 @@ from itertools import repeat
 from pathlib import Path
 from typing import Final
 
-from bench.disks import BUCKET, ROOT, chosen_disks, fresh
+from bench.disks import BUCKET, ROOT, chosen_disks, fresh, serve_checkout
 from bench.large import Cell, measure
 from mys3d.bench.connection import Connection, Request
 from mys3d.bench.load import Bounds, run
@@ -80,13 +80,13 @@ class Machine:
     def start(self) -> None:
         folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory(dir=self._folder)))
         launch = self._launch = Launch("mys3d", sys.executable, folder, self._stack)
-        launch.environment.update(PYTHONPATH=str(self.checkout), MYS3D_STATE=str(self._folder / "state"))
-        launch.environment.update(self._variables)
+        variables = {"PYTHONPATH": str(self.checkout), "MYS3D_STATE": str(self._folder / "state")} | self._variables
+        launch.environment.update(variables)  # for its commands too
         port, keys = launch.port(), self._keys
         program = [str(ROOT / "bench" / "counted_node.py"), str(self._counts)] if self._counts else ["-m", "mys3d"]
-        launch.serve(
-            "n1", "-P", *program, "server", f"--address={HOST}:{port}", *map(str, self.disks),
-            MYS3D_ADVERTISE=HOST, MYS3D_ERASURE_CODING="on", MYS3D_GATEWAYS="0",
+        serve_checkout(
+            self.checkout, launch, "n1", f"{HOST}:{port}", [*map(str, self.disks)], program, **variables,
+            MYS3D_ERASURE_CODING="on", MYS3D_GATEWAYS="0",
             MYS3D_ACCESS_KEY=keys.access_key, MYS3D_SECRET_KEY=keys.secret_key,
         )  # fmt: skip
         launch.wait("n1", partial(is_ok, port, "/_mys3d/health/ready"))

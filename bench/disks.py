@@ -93,14 +93,21 @@ def measure(targets: Sequence[Target], size: int, concurrency: int, rounds: int,
 
 
 def serve_checkout(
-    checkout: Path, launch: Launch, name: str, endpoint: str, disks: Sequence[str], **settings: str
+    checkout: Path,
+    launch: Launch,
+    name: str,
+    endpoint: str,
+    disks: Sequence[str],
+    program: Sequence[str] = ("-m", "mys3d"),
+    /,
+    **settings: str,
 ) -> None:
-    """Start `mys3d server` of a checkout, without waiting for it."""
-    launch.serve(
-        name, "-P", "-m", "mys3d", "server", f"--address={endpoint}", *disks,
-        PYTHONPATH=str(checkout.resolve()), MYS3D_STATE=str(launch.folder / "state"), MYS3D_ADVERTISE=HOST,
-        MYS3D_ACCESS_KEY=launch.keys.access_key, MYS3D_SECRET_KEY=launch.keys.secret_key, **settings,
-    )  # fmt: skip
+    """Start `mys3d server` of a checkout, without waiting for it. `settings` may replace the usual variables."""
+    usual = {
+        "PYTHONPATH": str(checkout.resolve()), "MYS3D_STATE": str(launch.folder / "state"), "MYS3D_ADVERTISE": HOST,
+        "MYS3D_ACCESS_KEY": launch.keys.access_key, "MYS3D_SECRET_KEY": launch.keys.secret_key,
+    }  # fmt: skip
+    launch.serve(name, "-P", *program, "server", f"--address={endpoint}", *disks, **(usual | settings))
 
 
 def serve(name: str, checkout: Path, disks: Sequence[Path], stack: ExitStack, **settings: str) -> Target:

@@ -70,7 +70,7 @@ class Balance:
         for directory in room.lineup.serving:
             held = set(
                 await directory.reads.read_in_thread(
-                    partial(directory.lookups.held_among, [blob.digest for blob in blobs])
+                    partial(directory.lookups.find_all, [blob.digest for blob in blobs])
                 )
             )
             rows[directory] = [(blob, True) for blob in blobs if blob.digest in held]

@@ -341,7 +341,7 @@ class Index:
             found[int.from_bytes(key[1:], "big")] = Use._make(_USE.unpack(row))
         return found
 
-    def scan_marked(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+    def scan_marked(self, *edges: bytes) -> Iterator[tuple[bytes, bytes]]:
         """As `scan`, with the marks for which the disk had no room."""
 
         def marked(key: bytes, row: bytes) -> tuple[bytes, bytes]:
@@ -350,15 +350,19 @@ class Index:
                 return key, row
             return key, PLACE.pack(*place._replace(flags=place.flags | QUARANTINED))
 
-        return starmap(marked, self.scan(start, stop)) if self._unmarked else self.scan(start, stop)
+        return starmap(marked, self.scan(*edges)) if self._unmarked else self.scan(*edges)
 
-    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the rows of [start, stop). RocksDB ends early at a block that it cannot read: only `status` tells."""
+    def scan(self, *edges: bytes) -> Iterator[tuple[bytes, bytes]]:
+        """Yield the rows of [start, stop) for each pair of edges. Opening a cursor costs more than a seek.
+
+        RocksDB ends early at a block that it cannot read: only `status` tells, and only until the next seek.
+        """
         with translated(self._path, self.on_lost):
             cursor = self._rows.iter(self._uncached)
-            cursor.seek(start)
-            yield from rows_while(cursor, cursor.next, stop.__gt__)
-            cursor.status()
+            for start, stop in zip(edges[::2], edges[1::2], strict=True):
+                cursor.seek(start)
+                yield from rows_while(cursor, cursor.next, stop.__gt__)
+                cursor.status()
 
 
 class _Change:

@@ -4,6 +4,7 @@ Invariant: a block that cannot be read raises IndexLost, and never shortens a li
 """
 
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from mys3d import limits
 from mys3d.blobs.index import AFTER_RECORDS, BLOB, FLAGS_AT, PLACE, QUARANTINED, SHARD, Index, Place
@@ -43,11 +44,11 @@ def shard_numbers(index: Index, partition: Partition, first: Digest, last: Diges
 def shards_of(index: Index, digests: Sequence[Digest]) -> list[tuple[Key, Place]]:
     """Return the shards of these blobs that have a record, held or quarantined."""
     ranges = ((SHARD + digest, SHARD + shard_key(digest, limits.shard_numbers_count)) for digest in digests)
-    return [row for start, stop in ranges for row in _shards(index, start, stop)]
+    return _shards(index, *chain.from_iterable(ranges))
 
 
-def _shards(index: Index, start: bytes, stop: bytes) -> list[tuple[Key, Place]]:
-    rows = index.scan_marked(start, stop) if index.has_shards else ()
+def _shards(index: Index, *edges: bytes) -> list[tuple[Key, Place]]:
+    rows = index.scan_marked(*edges) if edges and index.has_shards else ()
     return [(key[1:], Place._make(PLACE.unpack(row))) for key, row in rows]
 
 

@@ -20,7 +20,7 @@ from mys3d.blobs.joining import Joiner
 from mys3d.blobs.locations import first_record, planned_data_shards, read_first
 from mys3d.blobs.record import Key, data_shard_keys, shard_key
 from mys3d.blobs.serving.directory import BlobDirectory, load_everywhere
-from mys3d.blobs.serving.reads import Reads, Record
+from mys3d.blobs.serving.reads import Record
 from mys3d.blobs.storage import NewBlob
 from mys3d.blobs.together import read_together
 from mys3d.blobs.writer import Job, Writes
@@ -143,20 +143,22 @@ class StoreShards:
         names = {shard_key(digest, number): (digest, number) for digest, number in wanted}
         directories = [directory for directory in self._directories.each if not directory.is_stalled()]
         await load_everywhere(directories, list(names))
-        shares: dict[Reads, list[Record]] = {}
-        for key in names:
-            if (first := first_record(directories, key)) is not None:
-                shares.setdefault(first[0].reads, []).append((first[1], key))
+        shares, left = dict[BlobDirectory, list[Record]](), dict.fromkeys(names)
+        for directory in directories:
+            if share := _held(directory, left):
+                shares[directory] = share
+                for _, key in share:
+                    del left[key]
         found: dict[tuple[Digest, int], Bytes] = {}
 
         async def read(directory: BlobDirectory) -> None:
             is_resting = directory.threads.spindle.is_resting(limits.lookup_pause_seconds)
             seconds = directory.threads.patience_seconds() if is_resting else limits.disk_stalled_seconds
-            records = await directory.reads.read_all(shares[directory.reads], seconds, keeps_bytes=True)
+            records = await directory.reads.read_all(shares[directory], seconds, keeps_bytes=True)
             found.update((names[key], data) for key, data in records.items())
 
         async with trio.open_nursery() as nursery:
-            for directory in (each for each in directories if each.reads in shares):
+            for directory in shares:
                 nursery.start_soon(read, directory)
         return found
 
@@ -341,8 +343,7 @@ def _by_directory(shards: Iterable[ShardAt]) -> dict[DirectoryId, dict[Key, Shar
 
 
 def _held(directory: BlobDirectory, keys: Iterable[Key]) -> list[Record]:
-    find = directory.lookups.find
-    return [(place, key) for key in keys if (place := find(key)) is not None]
+    return [(place, key) for key, place in directory.lookups.find_all(list(keys)).items()]
 
 
 async def _verify(directory: BlobDirectory, records: Sequence[Record], sound: dict[BlobDirectory, list[Key]]) -> None:

@@ -147,7 +147,7 @@ class BlobStore:
         digests = [digest for digest, _ in blobs]
         await self.load_rows(digests)
         with self._writer.requesting(digests):
-            known = {digest for directory in self.directories for digest in directory.lookups.held_among(digests)}
+            known = {digest for directory in self.directories for digest in directory.lookups.find_all(digests)}
             jobs = []
             for digest, data in blobs:
                 done = await self._verified(digest, touch, 1) if digest in known else []

@@ -30,23 +30,9 @@ _taking: Final = threading.Lock()
 def encode(blob: BlobRef, data: Buffer | list[Buffer], numbers: Iterable[int]) -> list[Shard]:
     """The shards of a blob with these numbers. `data` may be in pieces. A data shard within one piece is a view of it.
 
-    Each shard is hashed before anything is computed from it, and at last the blob is decoded from the parity. So a
-    wrong bit from faulty memory or a faulty library is either found here, or when the shard is read. Raises Damaged.
+    Raises Damaged.
     """
-    numbers = tuple(numbers)
-    every: dict[int, Buffer] = dict(enumerate(_split(data if isinstance(data, list) else [data], blob.length)))
-    parity = [number for number in numbers if number not in every]
-    size = shard_bytes(blob.length)
-    pieces = {number: piece_digests([every[number]], size) for number in numbers if number in every}
-    every |= _derive(every, parity)
-    pieces |= {number: piece_digests([every[number]], size) for number in parity}
-    shards = [Shard(blob.digest, number, every[number], pieces[number]) for number in numbers]
-    unused = [number for number in DATA_NUMBERS if number not in numbers]
-    order = [*(number for number in DATA_NUMBERS if number in numbers), *unused]
-    for start in range(0, max(len(parity), 1), len(DATA_NUMBERS)):
-        group = parity[start : start + len(DATA_NUMBERS)]
-        _verified(blob, {number: every[number] for number in (*group, *order)[: len(DATA_NUMBERS)]})
-    return shards
+    return rebuild(blob, dict(enumerate(_split(data if isinstance(data, list) else [data], blob.length))), numbers)
 
 
 def decode(blob: BlobRef, shards: Mapping[int, Buffer]) -> bytes:
@@ -55,8 +41,23 @@ def decode(blob: BlobRef, shards: Mapping[int, Buffer]) -> bytes:
 
 
 def rebuild(blob: BlobRef, shards: Mapping[int, Buffer], numbers: Iterable[int]) -> list[Shard]:
-    """As `decode` and then `encode`, without a copy of the blob in between. Raises Damaged."""
-    return encode(blob, list(_verified(blob, _lowest(shards))), numbers)
+    """The shards with these numbers, from the eight given ones with the lowest numbers.
+
+    Each shard is hashed before anything is computed from it, and at last the blob is decoded from the new shards. So a
+    wrong source, or a wrong bit from faulty memory or a faulty library, is either found here, or when the shard is
+    read. Raises Damaged.
+    """
+    numbers, given, size = tuple(numbers), _lowest(shards), shard_bytes(blob.length)
+    _check_lengths(blob, given)
+    new = [number for number in numbers if number not in given]
+    pieces = {number: piece_digests([given[number]], size) for number in numbers if number in given}
+    every = given | _derive(given, new)
+    pieces |= {number: piece_digests([every[number]], size) for number in new}
+    order = sorted(given, key=lambda number: number not in numbers)
+    for start in range(0, max(len(new), 1), len(DATA_NUMBERS)):
+        group = new[start : start + len(DATA_NUMBERS)]
+        _verified(blob, {number: every[number] for number in (*group, *order)[: len(DATA_NUMBERS)]})
+    return [Shard(blob.digest, number, every[number], pieces[number]) for number in numbers]
 
 
 def _lowest(shards: Mapping[int, Buffer]) -> dict[int, Buffer]:
@@ -65,11 +66,15 @@ def _lowest(shards: Mapping[int, Buffer]) -> dict[int, Buffer]:
     return chosen
 
 
+def _check_lengths(blob: BlobRef, shards: Mapping[int, Buffer]) -> None:
+    if set(map(len, shards.values())) != {size := shard_bytes(blob.length)}:
+        raise Damaged(blob.digest, found=f"a shard that does not have {size} bytes")
+
+
 def _verified(blob: BlobRef, shards: dict[int, Buffer]) -> list[memoryview]:
     """The bytes of the blob in eight parts, from exactly eight shards. Raises Damaged."""
+    _check_lengths(blob, shards)
     size = shard_bytes(blob.length)
-    if any(len(shard) != size for shard in shards.values()):
-        raise Damaged(blob.digest, found=f"a shard that does not have {size} bytes")
     every = shards | _derive(shards, [number for number in DATA_NUMBERS if number not in shards])
     parts = [memoryview(every[number])[: max(0, blob.length - number * size)] for number in DATA_NUMBERS]
     hasher = blake3()

@@ -237,7 +237,7 @@ async def test_a_damaged_copy_is_not_held_although_a_full_disk_cannot_mark_it(
     with monkeypatch.context() as patch:
         patch.setattr(directory.index, "_write", refuse)
         (damaged,) = (await blobs.verify("", 1 << 30)).damaged
-    assert (blobs.holds(name), await blobs.missing([damaged]), directory.lookups.held_among([name])) == (
+    assert (blobs.holds(name), await blobs.missing([damaged]), [*directory.lookups.find_all([name])]) == (
         False,
         [damaged],
         [],

@@ -6,7 +6,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.erasure import isal
-from mys3d.erasure.shards import decode, encode
+from mys3d.erasure.shards import decode, encode, rebuild
 from mys3d.errors import Damaged
 from mys3d.model.digest import piece_digests
 from mys3d.model.shards import shard_bytes
@@ -95,3 +95,16 @@ def test_a_bit_that_changes_after_the_parity_was_computed_is_not_covered_by_the_
 
     monkeypatch.setattr(isal, "fastest", lambda: faulty)
     assert encode(blob, memory, range(count))[number].pieces == right[number].pieces
+
+
+@pytest.mark.parametrize("wrong", range(8))
+@pytest.mark.parametrize("numbers", [(0, 4, 8, 12), (15,), (1,), range(16)], ids=str)
+def test_a_rebuild_finds_any_wrong_source(wrong, numbers):
+    blob, data = content(3, 600_001)
+    every = encode(blob, data, range(16))
+    left = {shard.number: bytes(shard.data) for shard in every if shard.number % 4}
+    assert rebuild(blob, left, numbers) == [every[number] for number in numbers]
+    number = sorted(left)[wrong]
+    for other in (left[number][:-1] + bytes([left[number][-1] ^ 1]), left[number][:-64]):
+        with pytest.raises(Damaged):
+            rebuild(blob, left | {number: other}, numbers)

@@ -79,14 +79,15 @@ class Lookups:
         read = partial(index_ranges.shards_of, self._storage.index, digests)
         return await self._scan_or_nothing(read, self._threads.patience_seconds())
 
-    def held_among(self, digests: Sequence[Digest]) -> list[Digest]:
+    def find_all(self, keys: Sequence[Key]) -> dict[Key, Place]:
+        """As `find`, with one call of RocksDB."""
         if self._storage.offline is not None:
-            return []
+            return {}
         try:
-            places = self._storage.index.records_of(digests)
+            places = self._storage.index.records_of(keys)
         except IndexLost:
-            return []
-        return [Digest(key) for key, place in places.items() if place and self._storage.index.is_held(key, place)]
+            return {}
+        return {key: place for key, place in places.items() if place and self._storage.index.is_held(key, place)}
 
     def stored(self, partition: Partition, first: Digest, last: Digest) -> list[BlobRef]:
         if self._storage.offline is not None:

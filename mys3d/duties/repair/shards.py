@@ -169,20 +169,32 @@ class MissingShards:
 
     def _gap_of(self, digest: Digest) -> Gap | None:
         """What is missing of a coded blob in the directories in service. None: nothing. Raises Unavailable."""
+        return self._in_service(self._absent(digest))
+
+    def _absent(self, digest: Digest) -> Gap | None:
+        """As `_gap_of`, in all directories."""
         row = references.reference(self._ports.registry.view(), digest)
         if row is None or row.form is not Form.SHARDS:
             return None
-        slots = (
-            each for each in self._backlog.slots(partition_of(digest)).wanted if each.directory in self._backlog.serving
-        )
+        slots = self._backlog.slots(partition_of(digest)).wanted
         absent = tuple(slot for slot in slots if not self._ports.shards.holds(slot.of(digest)))
         return Gap(BlobRef(digest, row.length), absent) if absent else None
 
+    def _in_service(self, gap: Gap | None) -> Gap | None:
+        if gap is None or not (slots := tuple(each for each in gap.slots if each.directory in self._backlog.serving)):
+            return None
+        return Gap(gap.blob, slots)
+
     async def _check_suspects(self) -> None:
-        self._backlog.look_at_disks()
+        """Each coded upload comes here, and nearly all are complete. For them the disks need not be measured."""
+        has_looked = False
         while self._suspects:
             for digest in list(islice(self._suspects, limits.shard_lookups_blobs)):
-                gap = self._gap_of(digest)
+                absent = self._absent(digest)
+                if absent is not None and not has_looked:
+                    self._backlog.look_at_disks()
+                    has_looked = True
+                gap = self._in_service(absent)
                 del self._suspects[digest]
                 if gap is None or self._backlog.is_left_to_scans(gap):
                     continue
