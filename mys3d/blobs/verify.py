@@ -6,7 +6,6 @@ index says which blobs should be there. What it verifies was read from the disk 
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -19,6 +18,7 @@ from mys3d.blobs.scan import has_its_data, headers
 from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 
@@ -107,6 +107,9 @@ def _verify_volume(
         began_bytes = step.bytes_count
         unread, unread_bytes = list[RecordHeader](), 0
         _drop_cached(reader, target, start)
+        ahead = min(end, start + bytes_max - step.bytes_count, until[1] if until[0] == number else end)
+        if start < ahead:  # headers are read before their data, which would make a hard disk seek back
+            reader.read_ahead([(number, start, ahead)])
         for seen_count, header in enumerate(headers(target, start, end)):
             if header.offset > expected:
                 gaps.append((expected, header.offset))
@@ -148,17 +151,19 @@ def _verify_records(
             continue
         if (place.volume, place.offset) != (target.header.number, header.offset):
             step.has_met_moved = True
-        elif _is_intact_shard(target, header, place):
+        elif _is_intact_shard(storage, target, key, header, place):
             _count(key, place, step)
         else:
             _verify_blob(reader, key, place, step)
 
 
-def _is_intact_shard(target: Volume, header: RecordHeader, place: Place) -> bool:
+def _is_intact_shard(storage: VolumeStorage, target: Volume, key: Key, header: RecordHeader, place: Place) -> bool:
     """This uses the header that was just verified. False proves nothing: the reader finds out what is wrong."""
-    with suppress(OSError):
+    try:
         return header.flags != record.BLOB and header.length == place.length and has_its_data(target, header)
-    return False
+    except OSError as error:  # the next read may succeed
+        storage.report_fault(Message("blobs.reading-failed", what=record.described(key), error=str(error)))
+        return False
 
 
 def _verify_indexed(

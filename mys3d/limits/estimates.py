@@ -17,11 +17,11 @@ copied_blobs_per_second_max: Final = 3_000  # The blobs that estimates assume an
 
 # The CPU time of a blob that gets new shards, apart from its bytes. With the next figure, it is the line through the
 # row "rebuild" of `python -m bench.blob_budget` at `--size 520K` and `--size 4M`, on a 2 GHz Xeon.
-rebuilt_blob_seconds: Final = 0.004
-rebuilt_bytes_per_second: Final = 150_000_000  # The bytes of such blobs that one core verifies, decodes and encodes.
+rebuilt_blob_seconds: Final = 0.007
+rebuilt_bytes_per_second: Final = 210_000_000  # The bytes of such blobs that one core verifies, decodes and encodes.
 # The CPU time of a blob that is converted to shards or back, apart from its bytes. The same method, with the row "PUT".
-converted_blob_seconds: Final = 0.008
-converted_bytes_per_second: Final = 100_000_000  # The bytes of such blobs that one core converts.
+converted_blob_seconds: Final = 0.012
+converted_bytes_per_second: Final = 110_000_000  # The bytes of such blobs that one core converts.
 
 # Progress
 

@@ -1,5 +1,7 @@
 """A round reads every record once, and hard disks pass the shards of a blob in the same step."""
 
+import errno
+
 import pytest
 
 from mys3d import limits
@@ -103,3 +105,15 @@ async def test_one_lookup_serves_a_whole_step_and_a_damaged_shard_costs_only_its
         step = await blobs.verify("", limits.GIB)
         assert (step.blobs_count, step.damaged_shards, len(lookups)) == (2 * COUNT, (rotten,), 1)
         assert [each for each in step.shards if not blobs.shards.holds(each)] == [rotten]
+
+
+async def test_a_read_error_of_a_shard_is_a_fault_even_if_the_next_read_succeeds(machine, monkeypatch):
+    def fail(*_):
+        raise OSError(errno.EIO, "Input/output error")
+
+    async with machine.started("ab") as blobs:
+        directory = min(blobs.directories, key=lambda each: each.id)
+        await put_shards(blobs, [0])
+        monkeypatch.setattr("mys3d.blobs.verify.has_its_data", fail)
+        await blobs.verify("", limits.GIB)
+        assert "Input/output error" in str(directory.offline)

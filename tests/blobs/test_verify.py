@@ -103,7 +103,11 @@ def test_each_round_drops_a_volume_from_the_page_cache_once_and_then_what_was_ad
 ) -> None:
     directory.commit([new_blob(seed, limits.MIB) for seed in range(3)])
     reader, dropped = Reader(directory), []
-    monkeypatch.setattr(os, "posix_fadvise", lambda _fd, offset, size, _advice: dropped.append((offset, size)))
+
+    def advise(_fd: int, offset: int, size: int, advice: int) -> None:
+        dropped.extend([(offset, size)] * (advice == os.POSIX_FADV_DONTNEED))
+
+    monkeypatch.setattr(os, "posix_fadvise", advise)
     step = verify_step(directory, reader, 0, 0, 1)
     step = verify_step(directory, reader, step.next_volume, step.next_offset, 1)
     assert dropped == [(0, 0)]

@@ -113,7 +113,7 @@ def _is_close(before: Any, now: Any, place: str) -> bool:
     if place.endswith("_chance"):  # computed from the free space
         return math.isclose(before, now, rel_tol=0.05)
     if "/repair_seconds_" in place:  # an estimate, to which 0.14 adds the CPU time of coded blobs
-        return bool(0 < before < now)
+        return bool(0 < before < now < 20 * before)
     return isinstance(now, int) and bool(_APPROXIMATE.search(place)) and abs(before - now) <= _TOLERANCE_BYTES
 
 

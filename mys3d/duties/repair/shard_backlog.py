@@ -223,7 +223,7 @@ class ShardBacklog:
         status.lacking = {directory: bits_of(self._lacking[directory]) for directory in sorted(self._lacking)}
         status.plan_number = 0 if self.plan is None else self.plan.number
         status.is_checking = self.plan is not None and (bool(self._doubted) or not self.is_level)
-        left_bytes = max(status.bytes_missing + status.bytes_coming, bool(self.awaited))
+        left_bytes = max(status.bytes_missing + status.bytes_coming, 1 if self.awaited else 0)
         self.countdown.note(left_bytes, is_counting=bool(self._uncounted) or not self.is_level)
 
 

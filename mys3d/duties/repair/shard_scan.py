@@ -78,6 +78,7 @@ class ShardScan:
         self._backlog.begin_scan(self.partitions)
         try:
             if queries.coded_totals(self._ports.registry.view()).blobs_count:
+                await self._ports.disks.wake()  # a cursor of an index would hold the GIL while its disk spins up
                 await work()
             await self._pause()
             found = self.left

@@ -6,9 +6,12 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.duties.duty import run_duties
 from mys3d.duties.repair import shards as repair
+from mys3d.duties.service import own_status
 from mys3d.model.digest import partition_of
 from mys3d.model.shards import ShardAt
+from mys3d.peers import messages
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch
 from tests.coding import absent_shards, directory_id, place, rotating, set_plan, start_shard_repair
@@ -247,3 +250,35 @@ async def test_on_hard_disks_a_second_failure_puts_the_most_endangered_blobs_fir
     grid[0].blobs.subscribe_writes(written.append)
     await trio.sleep(30.0)
     assert list(dict.fromkeys(written)) == [blob.digest for blob in lacking]
+
+
+async def test_peers_can_decode_the_status_throughout_a_rebuild(make_grid, autojump_clock, nursery):
+    grid, _ = await coded_grid(make_grid, 4, blobs_count=1)
+    node, put = grid[0], grid[0].blobs.shards.put
+
+    async def put_slowly(*arguments):
+        await trio.sleep(0.3)
+        await put(*arguments)
+
+    node.blobs.shards.fail(directory_id(0, 3))
+    node.blobs.shards.add(directory_id(0, 4))
+    node.blobs.shards.put = put_slowly
+    await set_plan(grid, rotating([place(0, number) for number in (0, 1, 2, 4)], 12), 1)
+    await nursery.start(run_duties, node.missing.shards.duties)
+    seen = []
+    for _ in range(100):
+        await trio.sleep(0.05)
+        seen.append(messages.parse_status(messages.encode(own_status(node.ports, node.missing, node.scrub))).remaining)
+    assert any(seen)
+
+
+async def test_a_scan_wakes_the_disks_before_it_opens_a_cursor(make_grid, autojump_clock, nursery, monkeypatch):
+    grid, blobs = await coded_grid(make_grid, 4, blobs_count=1)
+    give_hard_disk(grid[0], FakeOrder(blobs))
+    wipe(grid, 0, 1)
+    events, numbers, wake = [], grid[0].blobs.shards.numbers, grid[0].ports.disks.wake
+    monkeypatch.setattr(grid[0].blobs.shards, "numbers", lambda *a, **k: events.append("cursor") or numbers(*a, **k))
+    monkeypatch.setattr(grid[0].ports.disks, "wake", lambda: events.append("wake") or wake())
+    await start_shard_repair(grid, nursery)
+    await trio.sleep(10)
+    assert events[:2] == ["wake", "cursor"] and not absent_shards(grid, *blobs)
