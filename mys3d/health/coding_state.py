@@ -29,6 +29,7 @@ from mys3d.model.shards import (
     Goal,
     ShardPlace,
     ShardTable,
+    Slots,
     places_of,
 )
 from mys3d.placement.shards import goal_of
@@ -84,7 +85,7 @@ def shard_health(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus], up: Nod
     }
     # A disk that was moved to another node is found there by readers.
     gone = frozenset(place.directory for place in away) - {directory for _, directory in present}
-    unreadable_count, needed = _unreadable(plan.base, gone) if gone else (0, ())
+    unreadable_count, needed = _unreadable(plan.base, plan.target, gone, _filled(plan, answers)) if gone else (0, ())
     return ShardHealth(
         nodes,
         spreads,
@@ -143,9 +144,28 @@ def _spreads(table: ShardTable, serving: frozenset[tuple[NodeId, DirectoryId, st
     return frozenset(spreads)
 
 
+def _filled(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus]) -> frozenset[DirectoryId]:
+    """The directories in service of the nodes that have all their new shards, and cannot report them: another of their
+    disks has failed. Readers find those shards. They count for no protection, because they are not verified."""
+    return frozenset(
+        each.id
+        for node, answer in answers.items()
+        if node in plan.awaited and answer.coding.plan_number == plan.number
+        if not answer.coding.is_checking and not answer.coding.bytes_coming
+        for each in answer.disk.directories
+        if not each.offline
+    )
+
+
 @lru_cache(maxsize=2)
-def _unreadable(table: ShardTable, gone: frozenset[DirectoryId]) -> tuple[int, tuple[ShardPlace, ...]]:
-    rows = [row for row in table if sum(slot.place.directory not in gone for slot in row) < limits.data_shards_count]
+def _unreadable(
+    base: ShardTable, target: ShardTable, gone: frozenset[DirectoryId], filled: frozenset[DirectoryId]
+) -> tuple[int, tuple[ShardPlace, ...]]:
+    def numbers(old: Slots, new: Slots) -> set[int]:
+        arrived = {slot.number for slot in new if slot.place.directory in filled}
+        return arrived.union(slot.number for slot in old if slot.place.directory not in gone)
+
+    rows = [old for old, new in zip(base, target, strict=True) if len(numbers(old, new)) < limits.data_shards_count]
     return len(rows), tuple(place for place in places_of(rows) if place.directory in gone)
 
 

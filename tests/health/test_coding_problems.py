@@ -5,6 +5,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from mys3d.health.problems import problems_of, troubles_of
+from mys3d.health.reports import tolerance_of
 from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
 from mys3d.model.problems import by_urgency
@@ -132,3 +133,15 @@ def test_a_blob_that_cannot_be_decoded_does_not_hide_the_wrong_shards_of_others(
         "shards-undecodable": "1",
         "shards-wrong": "2",
     }
+
+
+def test_rebuilt_shards_that_cannot_be_reported_are_readable_and_protect_nothing():
+    def after(**coding):
+        state = coded(1, 5, 16, 2, out=["n1d1", "n1d2", "n1d3"], coding={"n1": coding})
+        old, places = rotating(state.plan.places[:4], 16), state.plan.places
+        state = replace(state, plan=replace(state.plan, base=old, target=old))
+        return moving_to(state, rotating([places[0], places[4], *places[2:4]], 16), "n1")
+
+    assert "shards-unreadable" not in found(after()) and tolerance_of(after()).disks_without_loss == 0
+    assert Trouble.SHARDS_AWAY in troubles(after())
+    assert "shards-unreadable" in found(after(bytes_coming=1)).keys() & found(after(is_checking=True))

@@ -59,6 +59,7 @@ class Scrub:
         self._is_open_reread = True  # False: a restart may have undone the quarantine of what is open
         self._saving: Final = trio.Lock()  # so that an older note never replaces a newer one
         self._asked_at = -math.inf
+        self._paced_bytes, self._paced_seconds = 0, 0.0  # of the steps of this round without a window, with their rests
         self._held_elsewhere: set[ShardAt] = set()  # open shards that other nodes have confirmed
         self._cluster_load: Final = ClusterLoad(ports)
         self.duty: Final = Duty(ports, "scrub", self._look, self._rest_seconds)
@@ -191,7 +192,7 @@ class Scrub:
         except Unavailable as error:  # damaged: the node rebuilds its rows
             log.warning("scrub.registry", why=str(error))
         log.info("scrub.begins", is_fast=is_fast)
-        self._rest_until = 0.0
+        self._rest_until, self._paced_bytes, self._paced_seconds = 0.0, 0, 0.0
         began = replace(self._note, is_running=True, is_fast=is_fast, began_at=self._ports.clock.now(), cursor="")
         await self._keep(replace(began, blobs_count=0, bytes_count=0, paused_until=Instant(0)))
 
@@ -212,6 +213,8 @@ class Scrub:
         now = trio.current_time()
         if self._window() is None:
             self._rest_until = now + max(now - started, found.bytes_count / self._rate())
+            self._paced_bytes += found.bytes_count
+            self._paced_seconds += self._rest_until - started
         else:
             self._pace_in_window(found.bytes_count, now - started)
         self._note = replace(
@@ -346,7 +349,7 @@ class Scrub:
             return 0
         left_bytes, window = self._note.bytes_count / progress * (1 - progress), self._window()
         if window is None:
-            return int(left_bytes / self._rate())
+            return int(left_bytes * max(1 / self._rate(), self._paced_seconds / max(1, self._paced_bytes)))
         now = self._ports.clock.now()
         return (window.ends_work_at(now, int(1000 * left_bytes / self._window_rate())) - now) // 1000
 

@@ -126,6 +126,7 @@ class MissingShards:
             return
         self._verified.clear()
         self._retries.clear()
+        self._publish_obstacle()
         self._is_following = False
         self._backlog.doubt()
         self._load.forget()
@@ -158,6 +159,7 @@ class MissingShards:
             self._ports.space_need.forget()
             self._verified.clear()
             self._retries.clear()
+            self._publish_obstacle()  # the next scan may take hours
         self._verified.intersection_update(backlog.awaited)
 
     def _leave_to_scan(self, digest: Digest) -> None:
@@ -291,7 +293,10 @@ class MissingShards:
         writable = [each.id for each in backlog.serving.values() if each.is_writable]
         before, self._available = self._available, {*members, *writable}
         if self._available - before:
-            self._retries.update({partition: retry._replace(at=0.0) for partition, retry in self._retries.items()})
+            is_mended = len(writable) == len(ports.blobs.usage().directories) and not before.issuperset(writable)
+            for partition, retry in self._retries.items():
+                self._retries[partition] = _Retry(0.0, retry.attempt, "" if is_mended else retry.why)
+            self._publish_obstacle()
             self._tasks.retry_now()
             self._load.forget()
 

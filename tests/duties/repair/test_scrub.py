@@ -122,6 +122,26 @@ async def test_a_round_begins_by_itself_after_fourteen_days_and_keeps_to_its_rat
     assert scrub.report().next_at == pytest.approx(grid[0].ports.clock.now() + 14 * DAY_MS, abs=60_000)
 
 
+async def test_the_remaining_time_follows_a_disk_that_is_slower_than_the_limit(
+    make_grid: Any, pieces: Any, finisher: Any, paper: Any, nursery: trio.Nursery, autojump_clock: Any, small: None
+) -> None:
+    grid = await make_grid(1)
+    for number in range(20):
+        await put(grid, pieces, finisher, f"k{number:03}")
+    verify = grid[0].blobs.verify
+
+    async def verify_slowly(*arguments: Any) -> Any:
+        await trio.sleep(5)
+        return await verify(*arguments)
+
+    grid[0].blobs.verify = verify_slowly
+    scrub = Scrub(grid[0].ports, paper.load, paper.save)
+    await remember_and_start(nursery, scrub)
+    await trio.sleep(14 * DAY_MS / 1000 - 60)
+    await until(lambda: scrub.report().state is ScrubState.RUNNING and scrub.report().progress >= 0.5, seconds=300)
+    assert scrub.report().eta_seconds == pytest.approx(10 * 2 * 5, abs=10)
+
+
 async def test_a_round_goes_on_after_a_restart_where_it_was_noted(
     make_grid: MakeGrid,
     paper: Any,

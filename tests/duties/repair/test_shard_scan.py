@@ -282,3 +282,27 @@ async def test_a_scan_wakes_the_disks_before_it_opens_a_cursor(make_grid, autoju
     await start_shard_repair(grid, nursery)
     await trio.sleep(10)
     assert events[:2] == ["wake", "cursor"] and not absent_shards(grid, *blobs)
+
+
+@pytest.mark.parametrize("remedy", ["room", "another disk"])
+async def test_an_obstacle_ends_with_its_cause_and_not_with_the_next_scan(make_grid, autojump_clock, nursery, remedy):
+    grid, _ = await coded_grid(make_grid, 4, blobs_count=1)
+    shards, status = grid[0].blobs.shards, grid[0].ports.coding
+    wipe(grid, 0, 1)
+    directory_of(grid, 0, 1).size_bytes = 0
+    await start_shard_repair(grid, nursery)
+    await trio.sleep(60)
+    assert status.repair_obstacle
+
+    async def hang(*_):
+        await trio.sleep_forever()
+
+    shards.read_all = shards.read = hang
+    if remedy == "room":
+        directory_of(grid, 0, 1).size_bytes = limits.TIB
+    else:
+        shards.fail(directory_id(0, 1))
+        shards.add(directory_id(0, 4))
+        await set_plan(grid, rotating([place(0, number) for number in (0, 4, 2, 3)], 12), 1)
+    await trio.sleep(limits.shard_watch_seconds + 1)
+    assert not status.repair_obstacle and (status.bytes_missing or status.bytes_coming)
