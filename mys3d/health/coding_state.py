@@ -13,6 +13,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding
 from mys3d.duties.erasure.planner import holders_of, places_for_shards, without_shards
+from mys3d.duties.repair.progress import SHARDS
 from mys3d.health.redundancy import disk_name
 from mys3d.health.shard_moves import move_of
 from mys3d.health.states import CodingState, GoalName, Idle, NodeCoding
@@ -35,6 +36,7 @@ from mys3d.model.shards import (
 from mys3d.placement.shards import goal_of
 from mys3d.ports import NodeStatus
 from mys3d.registry.coding_plans import bits_of
+from mys3d.runtime.countdown import Remaining
 
 _GOALS: Final[dict[Goal, GoalName]] = {Goal.SHARDS: "shards", Goal.COPIES: "copies", Goal.NONE: "none"}
 
@@ -144,25 +146,28 @@ def _spreads(table: ShardTable, serving: frozenset[tuple[NodeId, DirectoryId, st
     return frozenset(spreads)
 
 
-def _filled(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus]) -> frozenset[DirectoryId]:
-    """The directories in service of the nodes that have all their new shards, and cannot report them: another of their
-    disks has failed. Readers find those shards. They count for no protection, because they are not verified."""
-    return frozenset(
-        each.id
-        for node, answer in answers.items()
-        if node in plan.awaited and answer.coding.plan_number == plan.number
-        if not answer.coding.is_checking and not answer.coding.bytes_coming
-        for each in answer.disk.directories
-        if not each.offline
-    )
+def _filled(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus]) -> frozenset[tuple[NodeId, DirectoryId]]:
+    """The directories in service of the nodes that have all their new shards. Readers find those, although a move that
+    waits for another node or disk has not ended. They count for no protection until then."""
+
+    def has_all(node: NodeId, answer: NodeStatus) -> bool:
+        if node not in plan.awaited:
+            return True
+        if answer.remaining is None or answer.remaining.get(SHARDS, Remaining()).is_counting:  # 0.13 does not tell
+            return False
+        coding = answer.coding
+        return coding.plan_number == plan.number and not coding.is_checking and not coding.bytes_coming
+
+    filled = {node: answer for node, answer in answers.items() if plan.moving and has_all(node, answer)}
+    return frozenset((node, each.id) for node in filled for each in filled[node].disk.directories if not each.offline)
 
 
 @lru_cache(maxsize=2)
 def _unreadable(
-    base: ShardTable, target: ShardTable, gone: frozenset[DirectoryId], filled: frozenset[DirectoryId]
+    base: ShardTable, target: ShardTable, gone: frozenset[DirectoryId], filled: frozenset[tuple[NodeId, DirectoryId]]
 ) -> tuple[int, tuple[ShardPlace, ...]]:
     def numbers(old: Slots, new: Slots) -> set[int]:
-        arrived = {slot.number for slot in new if slot.place.directory in filled}
+        arrived = {slot.number for slot in new if (slot.place.node, slot.place.directory) in filled}
         return arrived.union(slot.number for slot in old if slot.place.directory not in gone)
 
     rows = [old for old, new in zip(base, target, strict=True) if len(numbers(old, new)) < limits.data_shards_count]

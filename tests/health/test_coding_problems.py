@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
+from mys3d.duties.repair.progress import SHARDS
 from mys3d.health.problems import problems_of, troubles_of
 from mys3d.health.reports import tolerance_of
 from mys3d.health.troubles import Trouble
@@ -11,11 +12,13 @@ from mys3d.messages import Message
 from mys3d.model.problems import by_urgency
 from mys3d.model.shards import Goal
 from mys3d.registry.coding_plans import bits_of
+from mys3d.runtime.countdown import Remaining
 from tests.coding import rotating
 from tests.messages.nonsense import nonsense
 from tests.reports import coded, disk, moving_to
 
 NO_PLAN = {"n1": {"planning_obstacle": "too few disks remain: add a disk"}}
+NOTHING = {}
 
 
 def found(state):
@@ -136,12 +139,15 @@ def test_a_blob_that_cannot_be_decoded_does_not_hide_the_wrong_shards_of_others(
 
 
 def test_rebuilt_shards_that_cannot_be_reported_are_readable_and_protect_nothing():
-    def after(**coding):
+    def after(remaining=NOTHING, **coding):
         state = coded(1, 5, 16, 2, out=["n1d1", "n1d2", "n1d3"], coding={"n1": coding})
         old, places = rotating(state.plan.places[:4], 16), state.plan.places
-        state = replace(state, plan=replace(state.plan, base=old, target=old))
+        answers = {"n1": replace(state.answers["n1"], remaining=remaining)}
+        state = replace(state, plan=replace(state.plan, base=old, target=old), answers=answers)
         return moving_to(state, rotating([places[0], places[4], *places[2:4]], 16), "n1")
 
     assert "shards-unreadable" not in found(after()) and tolerance_of(after()).disks_without_loss == 0
     assert Trouble.SHARDS_AWAY in troubles(after())
-    assert "shards-unreadable" in found(after(bytes_coming=1)).keys() & found(after(is_checking=True))
+    counting = {SHARDS: Remaining(1, is_counting=True)}
+    for unsure in (after(bytes_coming=1), after(is_checking=True), after(counting), after(None)):
+        assert "shards-unreadable" in found(unsure)

@@ -349,7 +349,9 @@ class Scrub:
             return 0
         left_bytes, window = self._note.bytes_count / progress * (1 - progress), self._window()
         if window is None:
-            return int(left_bytes * max(1 / self._rate(), self._paced_seconds / max(1, self._paced_bytes)))
+            is_measured = self._paced_bytes >= limits.scrub_step_bytes and self._paced_seconds > 0
+            measured = self._paced_bytes / self._paced_seconds if is_measured else math.inf
+            return int(left_bytes / min(measured, self._rate()))
         now = self._ports.clock.now()
         return (window.ends_work_at(now, int(1000 * left_bytes / self._window_rate())) - now) // 1000
 

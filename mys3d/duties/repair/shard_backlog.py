@@ -217,7 +217,7 @@ class ShardBacklog:
                     status.shards_missing += tally.shards_count
                     status.bytes_missing += tally.bytes_count
                     self._lacking.setdefault(slot.directory, set()).add(partition)
-        uncounted = (self.slots(partition) for partition in self._uncounted if partition not in self.missing)
+        uncounted = (self.slots(partition) for partition in self._uncounted if not self._has_counted_new(partition))
         slot_bytes = self._totals.bytes_count / limits.partitions_count / limits.data_shards_count
         status.bytes_coming += int(slot_bytes * sum(len(each.wanted) - len(each.base) for each in uncounted))
         status.lacking = {directory: bits_of(self._lacking[directory]) for directory in sorted(self._lacking)}
@@ -225,6 +225,10 @@ class ShardBacklog:
         status.is_checking = self.plan is not None and (bool(self._doubted) or not self.is_level)
         left_bytes = max(status.bytes_missing + status.bytes_coming, 1 if self.awaited else 0)
         self.countdown.note(left_bytes, is_counting=bool(self._uncounted) or not self.is_level)
+
+    def _has_counted_new(self, partition: Partition) -> bool:
+        """A failed disk leaves tallies too, which say nothing about the slots of the next plan."""
+        return any(slot not in self.slots(partition).base for slot in self.missing.get(partition, ()))
 
 
 def _rows(plan: CodingPlan | None, partition: int) -> tuple[Slots, Slots]:

@@ -293,9 +293,9 @@ class MissingShards:
         writable = [each.id for each in backlog.serving.values() if each.is_writable]
         before, self._available = self._available, {*members, *writable}
         if self._available - before:
-            is_mended = len(writable) == len(ports.blobs.usage().directories) and not before.issuperset(writable)
+            is_full = len(writable) < len(backlog.serving)  # any other cause that is left has a problem of its own
             for partition, retry in self._retries.items():
-                self._retries[partition] = _Retry(0.0, retry.attempt, "" if is_mended else retry.why)
+                self._retries[partition] = _Retry(0.0, retry.attempt, retry.why if is_full else "")
             self._publish_obstacle()
             self._tasks.retry_now()
             self._load.forget()
