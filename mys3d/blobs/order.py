@@ -131,7 +131,7 @@ class StoreOrder:
 
         async with trio.open_nursery() as nursery:
             for directory in spans:
-                if _is_usable(directory) and directory.reads.prefetches:
+                if _is_usable(directory) and directory.reads.reader.prefetches:
                     nursery.start_soon(read, directory)
 
 

@@ -5,7 +5,6 @@ LIMIT: after a restart no blob counts as verified, and garbage collection starts
 touches are lost.
 """
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from mys3d import limits
@@ -25,10 +24,6 @@ class Verified:
     def add(self, key: Key, now: float) -> None:
         self._age(now)
         self._young.add(key)
-
-    def add_all(self, keys: Iterable[Key], now: float) -> None:
-        self._age(now)
-        self._young.update(keys)
 
     def discard(self, key: Key) -> None:
         self._young.discard(key)

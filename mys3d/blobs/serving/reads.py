@@ -26,7 +26,7 @@ from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.verify import END, Bad, Step, verify_step
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
-from mys3d.model.digest import DIGEST_BYTES, Digest
+from mys3d.model.digest import Digest
 from mys3d.model.shards import Shard, fingerprint_of
 from mys3d.ports import Bytes
 
@@ -51,10 +51,6 @@ class Reads:
         self._verified: Final = Verified()
         self._verified_shards: Final = Verified()  # apart, so that they do not displace the copies
         self._damaged_at: Final[deque[float]] = deque(maxlen=limits.damages_per_minute_max)
-
-    @property
-    def prefetches(self) -> bool:
-        return self.reader.prefetches
 
     async def read(self, key: Key, start: int, stop: int, seconds: float = math.inf) -> Bytes | None:
         """Return verified bytes, even if the directory is offline.
@@ -112,10 +108,8 @@ class Reads:
 
     def note_verified(self, keys: Collection[Key]) -> None:
         now = self._threads.monotonic()
-        if shards := [key for key in keys if len(key) > DIGEST_BYTES]:
-            self._verified_shards.add_all(shards, now)
-        if len(shards) < len(keys):
-            self._verified.add_all([key for key in keys if len(key) == DIGEST_BYTES], now)
+        for key in keys:
+            self.verified_like(key).add(key, now)
 
     def unverified(self, records: Sequence[Record]) -> list[Record]:
         """Those that were not verified within 24 hours."""
