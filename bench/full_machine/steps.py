@@ -283,7 +283,7 @@ class Step:
     title: str
     work: Callable[[FullMachine, State, Cost], Work]
     begin: Callable[[FullMachine, Cost], None] = lambda *_: None  # in each run, before the meters start
-    restarts: bool = False  # it needs no running node, and begins anew in each run
+    restarts: bool = False  # it needs no running node, and starts from the beginning in each run
     disturbs: bool = False  # `put_in_order` has to follow
 
 

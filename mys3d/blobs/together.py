@@ -70,7 +70,7 @@ def _read(
 
 
 def _part(key: Key, place: Place, rooms: Mapping[Digest, memoryview]) -> Part | None:
-    """None: it is no data shard of a wanted blob."""
+    """Return None unless the record is a data shard of a requested blob."""
     room, start = rooms.get(digest_in(key)), number_in(key) * place.length
     if room is None or start >= len(room) or place.length != shard_bytes(len(room)):
         return None

@@ -65,7 +65,7 @@ class Countdown:
         self._stepped_at = -math.inf
 
     def note(self, left_bytes: int, *, is_counting: bool = False) -> None:
-        """What a count corrects is no progress."""
+        """Record the remaining bytes. A decrease that comes from a recount is not treated as progress."""
         if not (is_counting or self._is_counting) and left_bytes < self._left_bytes:
             self._add(self._left_bytes - left_bytes)
         elif left_bytes and (self._is_counting or not self._left_bytes):

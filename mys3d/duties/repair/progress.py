@@ -1,7 +1,7 @@
 """The countdowns of the repairs and moves of this node.
 
-What is left is counted anew after each start. Only the size of each running round is kept in a note, so that its
-percentage does not begin at zero again. No decision depends on it.
+The remaining work is recounted after each start. Only the total size of each running repair is saved to a file, so that
+its percentage does not restart at zero. No decision depends on it.
 """
 
 from collections.abc import Callable

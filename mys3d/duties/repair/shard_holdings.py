@@ -1,7 +1,7 @@
 """Which shards of some blobs this node holds, by one pass over its indexes.
 
 The indexes are read after the rows that name the blobs, so a shard that is absent there was not merely written late.
-A holding proves nothing: whoever counts on a shard verifies it.
+An index entry does not prove that a shard is intact, so callers verify each shard that they rely on.
 """
 
 from collections.abc import Sequence
