@@ -70,6 +70,7 @@ def test_a_directory_that_its_node_has_forgotten_keeps_the_cluster_degraded():
     answer = state.answers["n1"]
     state = replace(state, answers={"n1": replace(answer, disk=disk(*answer.disk.directories[:5]))})
     assert troubles(state) == (Trouble.SHARDS_AWAY,)
+    assert found(state)["shards-away-disk"].text.endswith("out of reach, on a former disk of n1.")
 
 
 def test_unreadable_objects_name_what_brings_them_back():

@@ -75,7 +75,7 @@ def _found(reports: Sequence[ScrubReport]) -> str:
 
 def _doing(report: ScrubReport, now: float) -> str:
     if report.state is ScrubState.RUNNING:
-        read = f"{report.blobs_count} blobs, {size(report.bytes_count)} read"
+        read = f"{report.blobs_count} blobs and shards, {size(report.bytes_count)} read"
         pace = "running fast" if report.is_fast else "running"
         return f"{pace}, {report.progress:.0%}, {read}, {span(report.eta_seconds)} left"
     until = span(report.next_at / 1000 - now)

@@ -49,7 +49,7 @@ def test_the_exit_code_says_whether_all_is_well(
         ({"finished_at": 0}, "waiting, next round in 3 d; last full round never; 0 damaged copies found, 0 healed"),
         (
             {"state": "running", "is_fast": True, "progress": 0.42, "eta_seconds": 90},
-            "running fast, 42%, 10 blobs, 5.0 GB read, 2 min left; last full round 2 h ago; "
+            "running fast, 42%, 10 blobs and shards, 5.0 GB read, 2 min left; last full round 2 h ago; "
             "0 damaged copies found, 0 healed",
         ),
         (
