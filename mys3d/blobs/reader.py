@@ -78,9 +78,9 @@ class Reader:
     def __init__(self, storage: Volumes) -> None:
         self._storage = storage
         self.nowait = _NOWAIT != 0
-        # The volume and offset at which the scrub has stopped, and up to where it has dropped that volume's cache.
-        self.scrubbed: tuple[int, int | None, int] = (0, None, 0)
-        self.scrubbed_bytes = 0  # of the live records that it has read in that volume
+        # By the volume and offset at which a round of `verify_step` has paused: up to where it has dropped that
+        # volume's cache, and the bytes of the live records that it has read there. The oldest entry comes first.
+        self.paused_rounds: Final[dict[tuple[int, int], tuple[int, int]]] = {}
         self._buffers: Final = Buffers(limits.read_buffers_kept_max, _STRETCH + 1, _ROOM_BYTES)
         self._taking: Final = threading.Lock()  # of a buffer: the loop and the threads share them
         self._headers: Final[dict[tuple[bytes, int], RecordHeader]] = {}  # by record key and offset, oldest first

@@ -103,10 +103,11 @@ def _verify_volume(
         gaps: list[tuple[int, int]] = []
         expected, end = start, target.end
         stopped: int | None = None
-        earlier_bytes = reader.scrubbed_bytes if reader.scrubbed[:2] == (number, start) else 0
+        dropped_until, earlier_bytes = reader.paused_rounds.pop(at, (start, 0))
         began_bytes = step.bytes_count
         unread, unread_bytes = list[RecordHeader](), 0
-        _drop_cached(reader, target, start)
+        if dropped_until < end:  # dropping each record would also drop what was read ahead, at the cost of a seek
+            target.drop_cached(dropped_until)
         ahead = min(end, start + bytes_max - step.bytes_count, until[1] if until[0] == number else end)
         if start < ahead:  # headers are read before their data, which would make a hard disk seek back
             reader.read_ahead([(number, start, ahead)])
@@ -132,7 +133,8 @@ def _verify_volume(
         read_bytes = earlier_bytes + step.bytes_count - began_bytes
         if stopped is None and is_sealed and read_bytes < storage.index.use_of(number).held_bytes:
             _verify_indexed(storage, reader, number, [(end, limits.volume_bytes_max)], step)  # the file may be cut
-        reader.scrubbed, reader.scrubbed_bytes = (number, stopped, end), read_bytes
+        if stopped is not None:
+            _note_pause(reader, (number, stopped), end, read_bytes)
         return stopped
     finally:
         storage.unpin(target)
@@ -176,15 +178,13 @@ def _verify_indexed(
         _verify_blob(reader, key, place, step)
 
 
-def _drop_cached(reader: Reader, target: Volume, start: int) -> None:
-    """Drop the rest of a volume from the page cache, unless the step before this one has.
-
-    Dropping each record would also drop what was read ahead, and the disk would go back for it.
-    """
-    number, stopped, end = reader.scrubbed
-    first = end if (number, stopped) == (target.header.number, start) else start
-    if first < target.end:
-        target.drop_cached(first)
+def _note_pause(reader: Reader, at: tuple[int, int], dropped_until: int, read_bytes: int) -> None:
+    """A round that has lost this entry scans the whole index at the end of the volume, so each round has its own."""
+    paused = reader.paused_rounds
+    paused.pop(at, None)
+    paused[at] = (dropped_until, read_bytes)
+    if len(paused) > limits.paused_rounds_max:
+        del paused[next(iter(paused))]
 
 
 def _is_of_same_blob(header: RecordHeader, earlier: Sequence[RecordHeader]) -> bool:

@@ -408,6 +408,7 @@ scrub_step_bytes: Final = 4 * MIB  # How much one step of the scrub reads.
 # How much one step of the scrub reads of a hard disk that others follow. The shards have to stay in the page cache.
 scrub_shards_bytes_max: Final = 16 * MIB
 scrub_follow_factor: Final = 4  # A hard disk that follows another one reads up to this many times as much, to catch up.
+paused_rounds_max: Final = 8  # Unfinished passes over a disk that are remembered: the scrub's, and those of repairs.
 # The interval between scrub checkpoints. A crash repeats what was read since the last one.
 scrub_checkpoint_seconds: Final = 60.0
 scrub_look_seconds: Final = 5.0  # The interval between checks whether a damaged copy was replaced.

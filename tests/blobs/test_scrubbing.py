@@ -5,6 +5,7 @@ import errno
 import pytest
 
 from mys3d import limits
+from mys3d.blobs import index_ranges
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.verify import cursor_of
 from mys3d.ports import Verification
@@ -117,3 +118,20 @@ async def test_a_read_error_of_a_shard_is_a_fault_even_if_the_next_read_succeeds
         monkeypatch.setattr("mys3d.blobs.verify.has_its_data", fail)
         await blobs.verify("", limits.GIB)
         assert "Input/output error" in str(directory.offline)
+
+
+async def test_two_rounds_that_take_turns_never_scan_the_whole_index(tmp_path, monkeypatch):
+    searched, within = [], index_ranges.within
+    monkeypatch.setattr(index_ranges, "within", lambda *asked: searched.extend(asked[2]) or within(*asked))
+    monkeypatch.setattr(limits, "volume_bytes_max", 8 * limits.MIB)
+    async with hard_disks(tmp_path).started("a") as blobs:
+        directory = blobs.directories[0]
+        for seed in range(48):
+            await blobs.shards.put([(directory.name, shard_of(seed, 0, 512 * limits.KIB))], EPOCH)
+        slow = fast = ""
+        while fast is not None:
+            fast, slow = (await blobs.verify(fast, 2 * limits.MIB)).after, (await blobs.verify(slow, 1)).after
+        assert (searched, len(directory.storage.volume_numbers()) > 2) == ([], True)
+        for offset in range(2 * limits.paused_rounds_max):
+            await blobs.verify("", offset * 512 * limits.KIB)
+        assert len(directory.reads.reader.paused_rounds) == limits.paused_rounds_max

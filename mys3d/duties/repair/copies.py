@@ -191,7 +191,7 @@ class MissingCopies:
             awaited: set[BlobRef] = set()
             await self._scan(partitions, partial(self._hold, awaited, moving))
             await self._wait_for(awaited, moving)
-            if self._losses_count() == losses_count:
+            if self._losses_count() == losses_count:  # a full disk may not have marked all that `verify_all` has found
                 return checked_at
             # Walking all references is expensive: rest longer than it took before looking again.
             rest_seconds = min(4 * (trio.current_time() - started), limits.repair_backoff_max_seconds)
