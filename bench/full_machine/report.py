@@ -7,7 +7,7 @@ from functools import partial
 from itertools import pairwise
 from typing import Final
 
-from bench.disk_model import BYTES_PER_SECOND
+from bench.disk_model import BYTES_PER_SECOND, SEEK_SECONDS
 from bench.disks import DISKS_COUNT
 from bench.full_machine.state import Cost
 from bench.full_machine.steps import FILTERS, INDEXES, REGISTRY, STEPS
@@ -94,6 +94,8 @@ def extrapolation(costs: Sequence[Cost]) -> Iterator[str]:
         disks_seconds = 2 * shard_bytes / DISKS_COUNT / BYTES_PER_SECOND
         scrub = of["scrub"].cpu_seconds * factor + scrub_cpu * data_bytes + disks_seconds
         rebuild = of["replace"].cpu_seconds * factor + rebuild_cpu * data_bytes + disks_seconds
+        if size * factor > limits.sorted_blobs_max:  # those that are sorted together lie far apart
+            rebuild += size * factor * SEEK_SECONDS
         sizes = {name: count * factor / 1e9 for name, count in of["sizes"].sizes.items()}
         yield (  # the scrub rests for as long as it works
             f"| {terabytes} TB | {objects} | {peak_bytes / 1e9 + sizes[FILTERS]:.1f} GB | {sizes[INDEXES]:.1f} GB "

@@ -43,7 +43,7 @@ def test_the_extrapolation_adds_the_costs_of_blobs_bytes_and_disks(monkeypatch: 
     size = 100_000
     others = [Cost("walks", size, size, cpu_seconds=20), Cost("replace", size, size, cpu_seconds=500)]
     rows = list(report.extrapolation([sizes(size, 400), scrub(size, 2), *others, scrub(1_000_000, 50)]))
-    assert "| 4 TB | 1 MiB | 0.4 GB | 1.5 GB | 0.8 GB | 13 min | 39 h | 18 h |" in rows
+    assert "| 4 TB | 1 MiB | 0.4 GB | 1.5 GB | 0.8 GB | 13 min | 39 h | 26 h |" in rows
 
 
 def test_an_interrupted_step_comes_first_and_outgrown_sizes_are_skipped() -> None:
