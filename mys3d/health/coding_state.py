@@ -151,9 +151,8 @@ def _filled(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus]) -> frozenset
     waits for another node or disk has not ended. They count for no protection until then."""
 
     def has_all(node: NodeId, answer: NodeStatus) -> bool:
-        if node not in plan.awaited:
-            return True
-        if answer.remaining is None or answer.remaining.get(SHARDS, Remaining()).is_counting:  # 0.13 does not tell
+        left = answer.remaining  # 0.13 does not tell
+        if node in plan.awaited and (left is None or left.get(SHARDS, Remaining()).is_counting):
             return False
         coding = answer.coding
         return coding.plan_number == plan.number and not coding.is_checking and not coding.bytes_coming

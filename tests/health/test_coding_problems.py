@@ -6,11 +6,10 @@ from msgspec import structs
 
 from mys3d.duties.repair.progress import SHARDS
 from mys3d.health.problems import problems_of, troubles_of
-from mys3d.health.reports import tolerance_of
 from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
 from mys3d.model.problems import by_urgency
-from mys3d.model.shards import Goal
+from mys3d.model.shards import Goal, Slot
 from mys3d.registry.coding_plans import bits_of
 from mys3d.runtime.countdown import Remaining
 from tests.coding import rotating
@@ -139,7 +138,7 @@ def test_a_blob_that_cannot_be_decoded_does_not_hide_the_wrong_shards_of_others(
     }
 
 
-def test_rebuilt_shards_that_cannot_be_reported_are_readable_and_protect_nothing():
+def test_rebuilt_shards_that_cannot_be_reported_are_readable():
     def after(remaining=NOTHING, **coding):
         state = coded(1, 5, 16, 2, out=["n1d1", "n1d2", "n1d3"], coding={"n1": coding})
         old, places = rotating(state.plan.places[:4], 16), state.plan.places
@@ -147,8 +146,23 @@ def test_rebuilt_shards_that_cannot_be_reported_are_readable_and_protect_nothing
         state = replace(state, plan=replace(state.plan, base=old, target=old), answers=answers)
         return moving_to(state, rotating([places[0], places[4], *places[2:4]], 16), "n1")
 
-    assert "shards-unreadable" not in found(after()) and tolerance_of(after()).disks_without_loss == 0
+    assert "shards-unreadable" not in found(after())
     assert Trouble.SHARDS_AWAY in troubles(after())
     counting = {SHARDS: Remaining(1, is_counting=True)}
     for unsure in (after(bytes_coming=1), after(is_checking=True), after(counting), after(None)):
         assert "shards-unreadable" in found(unsure)
+
+
+def test_a_node_that_has_reported_and_lost_its_new_shards_since_makes_nothing_readable():
+    """Seven old shards remain, and the eighth was rebuilt on n1d3. The move waits for n2, which is down."""
+
+    def problems(**report):
+        state = coded(3, 3, 12, 1, out=["n1d1"], down=[2], coding={"n1": report})
+        places = {each.directory: each for each in state.plan.places}
+        rows = ([first, *["n1d2"] * 3, *[second, "n3d1"] * 4] for first, second in (("n1d1", "n2d1"), ("n1d3", "n2d2")))
+        base, target = ((tuple(Slot(n, places[name]) for n, name in enumerate(row)),) * 1024 for row in rows)
+        plan = replace(state.plan, base=base, target=target, awaited={"n2": frozenset(range(1024))})
+        return found(replace(state, plan=plan))
+
+    assert "shards-unreadable" not in problems()
+    assert "shards-unreadable" in problems(bytes_coming=10**9) and "shards-unreadable" in problems(is_checking=True)

@@ -293,9 +293,9 @@ class MissingShards:
         writable = [each.id for each in backlog.serving.values() if each.is_writable]
         before, self._available = self._available, {*members, *writable}
         if self._available - before:
-            is_full = len(writable) < len(backlog.serving)  # any other cause that is left has a problem of its own
+            full = {backlog.obstacle_of(name) for name in backlog.serving}  # any other cause has a problem of its own
             for partition, retry in self._retries.items():
-                self._retries[partition] = _Retry(0.0, retry.attempt, retry.why if is_full else "")
+                self._retries[partition] = _Retry(0.0, retry.attempt, retry.why if retry.why in full else "")
             self._publish_obstacle()
             self._tasks.retry_now()
             self._load.forget()

@@ -114,7 +114,7 @@ def test_a_node_that_is_not_found_for_a_moment_is_asked_again(
     assert result.exit_code == 4 and "the change continues" in result.stderr
 
 
-def test_the_time_that_is_left_follows_from_the_rate_so_far() -> None:
+def test_a_line_of_progress_has_only_the_figures_that_are_known() -> None:
     progress = StorageProgress(300, (verbatim("n1 copies"),))
     assert progress_line(progress, Remaining(300, 400, 180)) == "25 %, about 3 min left: n1 copies"
     assert progress_line(progress, Remaining(300, 400)) == "25 %: n1 copies"

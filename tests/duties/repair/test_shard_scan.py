@@ -284,12 +284,15 @@ async def test_a_scan_wakes_the_disks_before_it_opens_a_cursor(make_grid, autoju
     assert events[:2] == ["wake", "cursor"] and not absent_shards(grid, *blobs)
 
 
-@pytest.mark.parametrize("remedy", ["room", "another disk"])
+@pytest.mark.parametrize("remedy", ["room", "room beside a leaving disk", "another disk"])
 async def test_an_obstacle_ends_with_its_cause_and_not_with_the_next_scan(make_grid, autojump_clock, nursery, remedy):
     grid, _ = await coded_grid(make_grid, 4, blobs_count=1)
     shards, status = grid[0].blobs.shards, grid[0].ports.coding
     wipe(grid, 0, 1)
     directory_of(grid, 0, 1).size_bytes = 0
+    if remedy == "room beside a leaving disk":
+        shards.add(directory_id(0, 4))
+        directory_of(grid, 0, 4).is_leaving = True
     await start_shard_repair(grid, nursery)
     await trio.sleep(60)
     assert status.repair_obstacle
@@ -298,7 +301,7 @@ async def test_an_obstacle_ends_with_its_cause_and_not_with_the_next_scan(make_g
         await trio.sleep_forever()
 
     shards.read_all = shards.read = hang
-    if remedy == "room":
+    if remedy != "another disk":
         directory_of(grid, 0, 1).size_bytes = limits.TIB
     else:
         shards.fail(directory_id(0, 1))
