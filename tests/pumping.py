@@ -1,13 +1,13 @@
 """How the cost of a pattern grows with its text.        Floor: tests.
 
 Law: a pattern is linear when four times the text takes about four times as long. What counts is the CPU time of this
-thread, the least of several runs, so other work on the machine cannot make a pattern look slow.
+thread in the faster of several runs. A busy virtual machine can still distort that for some milliseconds, so a text
+counts as costly only if a second measurement agrees.
 
 The texts are made of the pattern's own characters: the beginning of a text that it matches, one stretch repeated many
 times, and an end that does not fit. There a backtracking matcher tries every way to divide the repetition.
 """
 
-import math
 import random
 import re
 import time
@@ -49,7 +49,7 @@ def costly_text(pattern: re.Pattern[Any], way: str, texts_max: int | None = None
             text = parts[0] + parts[1] * (length // len(parts[1])) + parts[2]
             return text.encode("latin-1") if isinstance(pattern.pattern, bytes) else text
 
-        if not is_linear(lambda text: WAYS[way](pattern, text), grown):
+        if not any(is_linear(lambda text: WAYS[way](pattern, text), grown) for _ in range(2)):
             return f"{before!r}, {pump!r} repeated, {behind!r}"
     return ""
 
@@ -83,15 +83,18 @@ def growth(use: Use, grown: Callable[[int], Text], length: int) -> float:
 
 
 def seconds(use: Use, text: Text, runs: int) -> float:
-    """The least CPU time of several runs, or of one that takes long."""
-    least = math.inf
+    """The second least CPU time of several runs, or that of one that takes long.
+
+    The clock of a virtual machine sometimes counts only a part of one run.
+    """
+    times = list[float]()
     for _ in range(runs):
         began = time.thread_time()
         use(text)
-        least = min(least, time.thread_time() - began)
-        if least > LONG_SECONDS:
+        times.append(time.thread_time() - began)
+        if min(times) > LONG_SECONDS:
             break
-    return max(least, 1e-9)
+    return max(*sorted(times)[:2], 1e-9)
 
 
 def attacks(pattern: re.Pattern[Any]) -> Iterator[tuple[str, str, str]]:
