@@ -81,7 +81,7 @@ class Manifest(msgspec.Struct, frozen=True):
     blobs_count: int
     blobs_bytes: int
     has_blobs: bool
-    lost: tuple[str, ...] = ()  # blobs that no node could read
+    lost: tuple[str, ...] = ()  # blobs that no node could read; of very many, only the first
     has_copies: bool = False  # True: this manifest, its row files and all indexes were written twice
     reread_until: str = ""  # the name of the last older file that this run read again; the next run continues there
     history: History | None = None  # None: the cluster was below level 5

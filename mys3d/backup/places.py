@@ -359,8 +359,6 @@ class Bucket:
 
     async def _upload(self, data: bytes, key: str) -> None:
         """Unless the ETag confirms the file, read it back."""
-        if len(data) > limits.backup_file_bytes_max:  # a manifest that names millions of lost blobs
-            raise Unavailable(Message("backups.too-large-for-bucket", size=len(data)))
         md5 = await off_loop(partial(hashlib.md5, data, usedforsecurity=False), len(data))
         headers = {"content-md5": base64.b64encode(md5.digest()).decode()}
         for _ in range(limits.backup_write_attempts_max):

@@ -153,6 +153,7 @@ class Backup:
         """`rows`: a copy of the registry, which is changed."""
         deleted.drop_deleted(rows, going)
         self.repair: Final = Repair(place, going)
+        self.lost_count = 0  # of the blobs that no node could read
         self._source: Final = source
         self._rows: Final = rows
         self._place: Final = place
@@ -229,13 +230,15 @@ class Backup:
         )
 
     def _copy_blobs(self, tell: Progress) -> list[str]:
-        """Return the digests of the blobs that no node could read."""
+        """Return the digests of the blobs that no node could read, as many as a manifest names."""
         packing, lost = Packing(self._place), list[str]()
         try:
             blobs = in_disk_order(self._blobs.left(), self._positions)
             for some in batches(blobs, limits.backup_read_blobs_max, limits.backup_read_bytes_max):
                 bodies = self._fetch(some)
-                lost += [blob.digest.hex() for blob in some if blob.digest not in bodies]
+                unreadable = [blob.digest.hex() for blob in some if blob.digest not in bodies]
+                self.lost_count += len(unreadable)
+                lost += unreadable[: limits.backup_lost_blobs_max - len(lost)]
                 readable = [blob for blob in some if blob.digest in bodies]
                 packing.add(readable, b"".join(bodies[blob.digest] for blob in readable))
                 tell(packing.blobs_count, packing.bytes)

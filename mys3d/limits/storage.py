@@ -325,6 +325,8 @@ backup_sorted_blobs: Final = 100_000  # Blobs that a backup sorts in memory, 9 M
 backup_read_blobs_max: Final = 500  # Blobs in one response to a backup. Their digests fit into one request.
 # The size of a backup file that is read from a bucket; packs have about 16 MiB, indexes may have more.
 backup_file_bytes_max: Final = 256 * MIB
+# Unreadable blobs that a manifest names. Four million would exceed the size above, and the backup could not be read.
+backup_lost_blobs_max: Final = 100_000
 backup_pack_bytes: Final = 16 * MIB  # Blobs of a backup are written in files of about this size.
 backup_chunk_rows: Final = 4096  # The approximate number of rows in one metadata file of a backup.
 backup_chunk_bytes_max: Final = 8 * MIB  # The size of one metadata file of a backup.

@@ -3,7 +3,6 @@
 import errno
 import os
 from collections.abc import Iterator
-from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -56,14 +55,6 @@ def test_a_range_of_a_file_ends_where_the_file_does(place: Place) -> None:
     place.put("a", b"0123456789")
     assert [place.get_range("a", *each) for each in ((2, 5), (8, 20), (10, 20))] == [b"234", b"89", b""]
     assert place.get_range("b", 0, 1) is None
-
-
-def test_no_file_is_written_that_cannot_be_read_back(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "backup_file_bytes_max", 1000)
-    place.put("a", bytes(1000))
-    with pytest.raises(Unavailable, match="to a directory") if isinstance(place, Bucket) else nullcontext():
-        place.put("b", bytes(1001))
-    assert [len(place.get(name)) for name in place.names("")] == ([1000] if isinstance(place, Bucket) else [1000, 1001])
 
 
 def test_a_failed_request_to_a_store_is_repeated(store: TinyStore, monkeypatch: pytest.MonkeyPatch) -> None:

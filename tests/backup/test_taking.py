@@ -21,7 +21,7 @@ from mys3d.model.names import Instant, LogIndex
 from mys3d.registry import carried
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
-from tests.backup.conftest import Memory, Origin, quiet, take
+from tests.backup.conftest import Memory, Origin, quiet, take, verify
 
 
 async def test_the_second_backup_copies_only_what_is_new(origin: Origin, tmp_path: Path) -> None:
@@ -52,6 +52,18 @@ async def test_a_blob_without_copies_is_named_and_the_others_are_kept(origin: Or
     _, made = take(origin, tmp_path)
     assert made.lost == (digest.hex(),)
     assert sum(len(pack.blobs) for pack in packs_in(Folder(tmp_path))) == 19
+
+
+async def test_a_manifest_names_only_some_of_many_lost_blobs(origin: Origin, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "backup_lost_blobs_max", 3)
+    monkeypatch.setattr(limits, "backup_read_blobs_max", 2)
+    for digest in list(origin.held)[:7]:
+        del origin.held[digest]
+    with taking.working_in(place := Memory(), quiet) as lock:
+        work = taking.Backup(origin, Overlay(origin.rows), place, taking.Going(origin, lock), has_blobs=True)
+        made = work.write(work.plan(), Secrets("", b"", b""), quiet)
+    assert (len(made.lost), work.lost_count) == (3, 7)
+    assert [(each.state, each.missing_blobs) for each in verify(place).backups] == [("incomplete", 7)]
 
 
 async def test_the_cluster_keeps_its_blobs_while_they_are_copied(

@@ -133,10 +133,10 @@ def backup(
         facts, is_whole = _tidy_up(place, made, work.repair, keep)
     record_manual(directory, target, made, plan.new_bytes, began, is_complete=is_whole)
     if as_json:
-        echo(json.dumps({"name": made.name, "lost_blobs": len(made.lost), **asdict(plan), **facts}))
+        echo(json.dumps({"name": made.name, "lost_blobs": work.lost_count, **asdict(plan), **facts}))
     if made.lost:
         stay = "; old backups stay, because they may hold earlier versions" if keep else ""
-        blobs = counted(len(made.lost), "blob")
+        blobs = counted(work.lost_count, "blob")
         echo(with_data(f"the cluster has no good copy of {blobs}: `mys3d doctor` names the damage{stay}"), err=True)
     context.exit(Exit.OK if is_whole else Exit.DEGRADED)
 
