@@ -46,7 +46,7 @@ watermark_bytes_min: Final = 16 * KIB  # A read of fewer bytes does not wait unt
 watermark_bytes_max: Final = 512 * KIB  # The most that the kernel collects of a large body before it wakes the node.
 watermark_seconds: Final = 0.05  # The longest time for which it collects them.
 hash_batch_bytes: Final = 1 * MIB  # How much is hashed in one switch to a thread.
-# The body buffers of one node. With its queues and the smallest caches, its RSS stays below 400 MB.
+# The body buffers of one node. With its queues, the smallest caches and few blobs, its RSS stays below 400 MB.
 buffer_budget_bytes: Final = 128 * MIB
 # The size of one reusable buffer: a whole blob, or the frame around it.
 buffer_bytes: Final = blob_bytes_max + 64 * KIB
