@@ -159,7 +159,11 @@ class Index:
 
     def needs_disk(self, key: Key) -> bool:
         """True if a lookup would read a file. Finding that out reads none."""
-        return not self._is_denied(key) and self._rows.key_may_exist(_row_key(key), True) == (True, None)
+        row_key = _row_key(key)
+        # rocksdict 0.3.29 leaks 32 bytes whenever it is asked to fetch the value of a key that cannot exist.
+        if self._is_denied(key) or not self._rows.key_may_exist(row_key):
+            return False
+        return self._rows.key_may_exist(row_key, True) == (True, None)
 
     @property
     def has_filter(self) -> bool:

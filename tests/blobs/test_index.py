@@ -1,5 +1,6 @@
 """Rows of the index: content, counts, and what survives a restart."""
 
+import ctypes
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -31,6 +32,17 @@ def test_a_row_is_found_as_it_was_added(index: Index) -> None:
     assert index.find(A) == PLACE
     assert index.find(B) is None
     assert (index.blobs_count, index.position, index.volumes) == (1, Position(1, 5000), {1})
+
+
+def test_asking_about_absent_keys_leaks_no_memory(index: Index) -> None:
+    mallinfo = getattr(ctypes.CDLL(None), "mallinfo2", None)
+    if mallinfo is None:
+        pytest.skip("only glibc counts the allocated bytes")
+    mallinfo.restype = type("Counts", (ctypes.Structure,), {"_fields_": [("of", ctypes.c_size_t * 10)]})
+    allocated, lookups_count = 7, 100_000  # uordblks in mallinfo2(3)
+    before = mallinfo().of[allocated]
+    assert not any(index.needs_disk(A) for _ in range(lookups_count))
+    assert mallinfo().of[allocated] - before < 16 * lookups_count
 
 
 def test_a_reopened_index_keeps_its_cache_and_bloom_filters(tmp_path: Path) -> None:

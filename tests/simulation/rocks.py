@@ -120,7 +120,9 @@ class Rdict:
             raise LoopBlocked("the whole process waits for a row of an index on a disk that spins up")
         return self._row(key)
 
-    def key_may_exist(self, key: bytes, fetch: bool) -> tuple[bool, bytes | None]:
+    def key_may_exist(self, key: bytes, fetch: bool = False) -> bool | tuple[bool, bytes | None]:
+        if not fetch:
+            return key in self._rows
         return key in self._rows, None if self._is_on_sleeping_disk(key) else self._rows.get(key)
 
     def _is_on_sleeping_disk(self, key: bytes) -> bool:
