@@ -1,6 +1,7 @@
 """The sizes of RocksDB's block caches and of reads ahead, by the memory that this process may use.
 
-Invariant: up to `limits.cache_memory_bytes_min` they have their smallest sizes, with which a node stays below 400 MB.
+Invariant: up to `limits.cache_memory_bytes_min` they have their smallest sizes, with which a node that has few blobs
+stays below 400 MB.
 Source: docs/decisions/0109-large-stores.md.
 """
 
