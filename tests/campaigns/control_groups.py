@@ -42,7 +42,7 @@ def control_group(*controllers: str) -> Iterator[Group]:
                 folder.mkdir()
             except OSError as error:
                 raise NotHere(f"a control group cannot be made here: {error}") from error
-            stack.callback(eventually, lambda folder=folder: _is_removed(folder), EMPTY_SECONDS, f"{folder} is empty")
+            stack.callback(eventually, lambda folder=folder: is_removed(folder), EMPTY_SECONDS, f"{folder} is empty")
         yield Group(folders)
 
 
@@ -88,7 +88,7 @@ class Memory:
         return {key: int(value) for key, value in map(str.split, (self._folder / name).read_text().splitlines())}
 
 
-def _is_removed(folder: Path) -> bool:
+def is_removed(folder: Path) -> bool:
     for each, _, _ in os.walk(folder, topdown=False):
         with suppress(OSError):  # its last process is still ending
             os.rmdir(each)

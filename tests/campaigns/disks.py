@@ -9,7 +9,9 @@ from pathlib import Path
 
 from mys3d.bench.network import run_tool
 from tests.campaigns import drive
+from tests.campaigns.control_groups import EMPTY_SECONDS, is_removed
 from tests.harness.disks import LoopDisk, NotHere, make_image
+from tests.harness.waiting import eventually
 
 BLKIO = Path("/sys/fs/cgroup/blkio")
 BLOCK_BYTES = 4096
@@ -106,12 +108,14 @@ class Throttle:
             return
         self._write("blkio.throttle.write_bps_device", f"{disk.device} 0")
         self._write("blkio.throttle.write_iops_device", f"{disk.device} 0")
+        eventually(self._remove, EMPTY_SECONDS, f"{self.folder} is removed")
+
+    def _remove(self) -> bool:
+        """A process that is ending cannot be moved, and stays in the group until it has closed its files."""
         for pid in (self.folder / "cgroup.procs").read_text().split():
-            try:
+            with suppress(ProcessLookupError):
                 (BLKIO / "cgroup.procs").write_text(pid)
-            except ProcessLookupError:
-                continue
-        self.folder.rmdir()
+        return is_removed(self.folder)
 
     def _write(self, name: str, text: str) -> None:
         (self.folder / name).write_text(text)
