@@ -212,8 +212,8 @@ class StoreShards:
         found = _record_at(at, self._serving())
         return found is not None and found[0].lookups.find(found[1]) is not None
 
-    def records_of(self, digest: Digest) -> list[StoredShard]:
-        return self._records(lambda index: index_ranges.shards_of(index, [digest]))
+    def records_of(self, *digests: Digest) -> list[StoredShard]:
+        return self._records(lambda index: index_ranges.shards_of(index, digests))
 
     def stored(
         self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None

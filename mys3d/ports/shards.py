@@ -101,8 +101,8 @@ class Shards(ShardHolder, Protocol):
 
     def holds(self, at: ShardAt) -> bool: ...
 
-    def records_of(self, digest: Digest) -> list[StoredShard]:
-        """Of one blob, from the indexes."""
+    def records_of(self, *digests: Digest) -> list[StoredShard]:
+        """From the indexes, ordered by digest. Blobs in that order share their reads. May be called in any thread."""
         ...
 
     def stored(
@@ -179,7 +179,7 @@ class NoShards:
     def holds(self, at: ShardAt) -> bool:
         return False
 
-    def records_of(self, digest: Digest) -> list[StoredShard]:
+    def records_of(self, *digests: Digest) -> list[StoredShard]:
         return []
 
     def stored(

@@ -175,8 +175,8 @@ class MemoryShards:
         directory = self.directories.get(at.directory)
         return directory is not None and not directory.offline and (at.digest, at.number) in directory.shards
 
-    def records_of(self, digest: Digest) -> list[StoredShard]:
-        return self._records(digest.__eq__)
+    def records_of(self, *digests: Digest) -> list[StoredShard]:
+        return self._records(set(digests).__contains__)
 
     def stored(
         self, partition: Partition, first: Digest = LOWEST, last: Digest = HIGHEST, only: DirectoryId | None = None

@@ -127,6 +127,15 @@ async def test_a_watched_record_is_unused_until_it_is_stored_or_confirmed_again(
         assert not unused
 
 
+async def test_several_blobs_are_looked_up_together(it):
+    first, between, last, absent = sorted((shard_of(seed, 3) for seed in range(4)), key=lambda each: each.digest)
+    await it.shards.put([(it.a, first), (it.a, between), (it.a, last), (it.b, last)], 1)
+    asked = absent.digest, last.digest, first.digest
+    expected = [at(first, it.a), *(at(last, each) for each in sorted([it.a, it.b]))]
+    assert [each.at for each in it.shards.records_of(*asked)] == expected
+    assert it.shards.records_of() == it.shards.records_of(absent.digest) == []
+
+
 async def test_shards_are_held_read_and_listed_apart_from_copies(it):
     written = []
     it.blobs.subscribe_writes(written.append)

@@ -129,21 +129,21 @@ class Search:
         self._has_shards: Final = holds_shards or coding_plans.plan_number(reader) > 0  # damaged ones are not held
 
     def among(self, partition: Partition, digests: Sequence[Digest]) -> list[Unwanted]:
-        """Most candidates are new copies on their homes. For them the row is enough."""
+        """Most candidates are new copies on their homes. For them the row is enough.
+
+        The shards of all blobs are looked up together: with a cursor for each, that takes three times as long.
+        """
+        rows = {digest: references.reference(self._reader, digest) for digest in digests}
+        large = [digest for digest, row in rows.items() if row is None or row.length >= limits.coded_bytes_min]
+        shards = _by_blob(self._ports.shards.records_of(*large)) if large and self._has_shards else {}
         found: list[Unwanted] = []
         keeps_copies = self.wants.keeps_copies(partition)
-        for digest in digests:
-            row = references.reference(self._reader, digest)
-            may_have_shards = self._has_shards and (row is None or row.length >= limits.coded_bytes_min)
+        for digest, row in rows.items():
             is_kept = keeps_copies and row is not None and row.form is Form.COPIES
             copies = [] if is_kept else self._ports.blobs.stored(partition, digest, digest)
-            if may_have_shards and row is not None and row.form is Form.SHARDS:
-                numbers = self._ports.shards.numbers(partition, digest, digest)
-                shards = self._doubtful_shards(partition, numbers, {digest: row}).get(digest, [])
-            else:
-                shards = self._ports.shards.stored(partition, digest, digest) if may_have_shards else []
-            if copies or shards:
-                found += self._unwanted(partition, digest, row, copies[0].length if copies else 0, shards)
+            if copies or digest in shards:
+                copy_bytes = copies[0].length if copies else 0
+                found += self._unwanted(partition, digest, row, copy_bytes, shards.get(digest, ()))
         return found
 
     def within(self, partition: Partition, first: Digest, last: Digest) -> list[Unwanted]:
@@ -176,12 +176,10 @@ class Search:
         for directory, blobs in numbers.items():
             unwanted = ~sum(1 << number for number, place in slots if place == directory)
             doubtful.update(digest for digest, bits in blobs.items() if bits & unwanted or digest not in coded)
-        found: dict[Digest, list[StoredShard]] = {}
-        if doubtful:
-            for shard in self._ports.shards.stored(partition, min(doubtful), max(doubtful), self._directory):
-                if shard.at.digest in doubtful:
-                    found.setdefault(shard.at.digest, []).append(shard)
-        return found
+        if not doubtful:
+            return {}
+        shards = self._ports.shards.stored(partition, min(doubtful), max(doubtful), self._directory)
+        return _by_blob(shard for shard in shards if shard.at.digest in doubtful)
 
     def _unwanted(
         self,
@@ -197,6 +195,13 @@ class Search:
         if row.form is Form.SHARDS:
             shards = misplaced(shards, self.wants.kept_shards(partition))
         return [Unwanted(digest, row.form, row.length, copy_bytes, tuple(shards))] if copy_bytes or shards else []
+
+
+def _by_blob(shards: Iterable[StoredShard]) -> dict[Digest, list[StoredShard]]:
+    found: dict[Digest, list[StoredShard]] = {}
+    for shard in shards:
+        found.setdefault(shard.at.digest, []).append(shard)
+    return found
 
 
 class Page(NamedTuple):

@@ -2,7 +2,9 @@
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
+from collections.abc import Callable
 from random import Random
+from typing import Any
 
 import pytest
 import trio
@@ -44,24 +46,23 @@ def count_reads(grid: Grid, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     """Of the first node: rows of references, lookups in the indexes, and the records that those return."""
     reads, real = Counter[str](), references.reference
     monkeypatch.setattr(references, "reference", lambda *asked: reads.update(["rows"]) or real(*asked))
-    for store in (grid[0].blobs, grid[0].blobs.shards):
 
-        def stored(*asked, real=store.stored):
+    def watch(store: object, method: str, count_of: Callable[[Any], int]) -> None:
+        def look_up(*asked, real=getattr(store, method)):  # noqa: B008
             found = real(*asked)
-            reads.update(lookups=1, records=len(found))
-            reads["largest"] = max(reads["largest"], len(found))
+            reads.update(lookups=1, records=count_of(found))
+            reads["largest"] = max(reads["largest"], count_of(found))
             return found
 
-        monkeypatch.setattr(store, "stored", stored)
+        monkeypatch.setattr(store, method, look_up)
 
-    def numbers(*asked, real=grid[0].blobs.shards.numbers):
-        found = real(*asked)
-        count = sum(bits.bit_count() for each in found.values() for bits in each.values())
-        reads.update(lookups=1, records=count)
-        reads["largest"] = max(reads["largest"], count)
-        return found
+    def bits_count(found) -> int:
+        return sum(bits.bit_count() for each in found.values() for bits in each.values())
 
-    monkeypatch.setattr(grid[0].blobs.shards, "numbers", numbers)
+    watch(grid[0].blobs, "stored", len)
+    watch(grid[0].blobs.shards, "stored", len)
+    watch(grid[0].blobs.shards, "records_of", len)
+    watch(grid[0].blobs.shards, "numbers", bits_count)
     return reads
 
 
@@ -88,10 +89,25 @@ async def test_the_cost_follows_what_was_deleted(make_grid, autojump_clock, monk
     reads = count_reads(grid, monkeypatch)
     await pass_epochs(grid, collector, 2)
     assert grid[0].ports.garbage.deleted_bytes_count == 10 + 120
-    assert reads == {"rows": 60, "lookups": 80, "records": 260, "largest": 12}
+    assert reads.pop("lookups") <= 80, "blobs of one partition share their lookup of shards"
+    assert reads == {"rows": 60, "records": 260, "largest": 12}
     reads.clear()
     await pass_epochs(grid, collector, 2)
     assert not reads
+
+
+async def test_the_candidates_of_a_partition_share_their_lookups_of_shards(make_grid, monkeypatch) -> None:
+    """Of 20 blobs, ten are coded and ten have no name. One coded blob has a shard in a wrong directory too."""
+    grid, names = await make_grid(1), sorted(digests(20, partition=7))
+    plan, ports = await set_plan(grid, rotating(add_disks(grid, 3), 12), 1), grid[0].ports
+    coded, slots = names[::2], plan.base[7]
+    await ports.shards.put([(s.place.directory, Shard(d, s.number, b"x", ())) for d in names for s in slots], 0)
+    await ports.shards.put([(slots[1].place.directory, Shard(coded[3], slots[0].number, b"x", ()))], 0)
+    await ports.registry.propose(SetForm(Form.SHARDS, await name(grid, "a", coded, LENGTH), 1, 1, epoch_of(grid)))
+    reads = count_reads(grid, monkeypatch)
+    found = Search(ports, ports.registry.view(), True).among(Partition(7), names)
+    assert {each.digest: len(each.shards) for each in found} == {coded[3]: 1} | dict.fromkeys(names[1::2], 12)
+    assert reads["lookups"] == 1 + len(names), "one for the shards, and one for the copy of each blob"
 
 
 async def test_too_many_candidates_cost_a_walk_of_their_partition(make_grid, autojump_clock, monkeypatch) -> None:
