@@ -114,6 +114,7 @@ class SnapshotReader:
         self._cursor: Final = cursor
         self._faults: Final = faults
         self._owner: object = None  # the scan that moved the cursor last; None: a lookup did
+        self._gap: tuple[bytes, bytes | None] = (b"", b"")  # the last lookup that failed, and the row after it, if any
 
     def get(self, key: bytes, /) -> bytes | None:
         try:
@@ -135,6 +136,10 @@ class SnapshotReader:
             raise self._faults.explain(error) from error
 
     def _looked_up(self, key: bytes) -> bytes | None:
+        """A seek skips all tombstones up to the next row. After a mass delete, each lookup would skip the same ones."""
+        start, stop = self._gap
+        if start <= key and (stop is None or key < stop):
+            return None
         self._owner = None  # not `self`: a cycle would keep the cursor, and with it files that were replaced
         self._cursor.seek(key)
         found: bytes | None = self._cursor.key()
@@ -142,6 +147,7 @@ class SnapshotReader:
             value: bytes = self._cursor.value()
             return value
         self._at_end_only(found)
+        self._gap = key, found
         return None
 
     def _walk(self, start: bytes, stop: bytes, *, reverse: bool) -> Iterator[list[tuple[bytes, bytes]]]:
