@@ -7,6 +7,7 @@ Unavailable. A record in the MANIFEST of a kind that RocksDB never writes there 
 ever when a flipped bit makes a record look like one of a recycled log (kinds 5 to 8). It finds all other damage by
 checksums, except for a MANIFEST that has lost its end, which only the journal can tell from a power failure.
 Source: RocksDB wiki, "Write Ahead Log File Format": blocks of 32 KiB; record = checksum, length, kind, data.
+The sizes of its levels: docs/decisions/0109-large-stores.md.
 """
 
 import shutil
@@ -323,15 +324,27 @@ def _opened(
 ) -> Rdict:
     refuse_strange_records(path, journal_index is not None)
     options = _options(cache)
-    families = {"default": _reopening(path, cache) or options}
     if is_read_only:
-        return Rdict(str(path), options, families, AccessType.read_only(error_if_log_file_exist=False))
+        access = AccessType.read_only(error_if_log_file_exist=False)
+        return Rdict(str(path), options, {"default": _reopening(path, cache) or options}, access)
     if before_deleting is not None:
         _guard_unnamed_files(path, journal_index, before_deleting)
     path.mkdir(mode=0o700, exist_ok=True)  # a missing parent means that its disk was unmounted
-    rows = Rdict(str(path), options, families)
+    if _has_other_trigger(path):  # loaded options cannot be rid of it, so this open only saves new ones
+        with closing(Rdict(str(path), options, {"default": options})) as rows:
+            rows.set_options(_PROTECTION)
+    rows = Rdict(str(path), options, {"default": _reopening(path, cache) or options})
     rows.set_options(_PROTECTION)
     return rows
+
+
+def _has_other_trigger(path: Path) -> bool:
+    """True if the saved options are those of a release that compacts after another number of tombstones."""
+    wanted = b"deletion_trigger=%d;" % limits.tombstones_trigger
+    try:
+        return any(wanted not in file.read_bytes() for file in list_matching(path, "OPTIONS-*"))
+    except OSError:
+        return False  # the store opens without them, and saves new ones
 
 
 def _reopening(path: Path, cache: Cache) -> Options | None:
@@ -343,16 +356,13 @@ def _reopening(path: Path, cache: Cache) -> Options | None:
         options = Options.load_latest(str(path))[1]["default"]
     except Exception:  # noqa: BLE001 # rocksdict has no narrower class
         return None
-    options.set_write_buffer_size(limits.registry_buffer_bytes)
-    options.set_block_based_table_factory(_table_options(cache))
-    return options
+    return _sized(options, cache)
 
 
 def _options(cache: Cache) -> Options:
     """Small buffers, a bounded block cache that holds the index blocks as well, two threads."""
     options = Options(raw_mode=True)
     options.create_if_missing(True)
-    options.set_write_buffer_size(limits.registry_buffer_bytes)
     options.set_max_background_jobs(2)
     options.set_max_open_files(256)
     options.set_keep_log_file_num(2)
@@ -363,7 +373,16 @@ def _options(cache: Cache) -> Options:
     options.set_max_write_buffer_number(3)  # two may be waiting for the disk before a write is refused
     # A page after 100,000 adjacent deletes takes 50 ms until they are compacted: a file with many deletes triggers a
     # compaction, and compaction.py flushes them into a file.
-    options.add_compact_on_deletion_collector_factory(1024, 512, 0.0)
+    options.add_compact_on_deletion_collector_factory(limits.tombstones_window, limits.tombstones_trigger, 0.0)
+    return _sized(options, cache)
+
+
+def _sized(options: Options, cache: Cache) -> Options:
+    """Each flush has keys from all over the store, so it is merged with the whole first level, which must be small."""
+    options.set_write_buffer_size(limits.registry_buffer_bytes)
+    options.set_max_bytes_for_level_base(limits.registry_level_bytes)
+    options.set_target_file_size_base(limits.registry_level_bytes)
+    options.set_target_file_size_multiplier(2)  # a large store must not have more files than it can keep open
     options.set_block_based_table_factory(_table_options(cache))
     return options
 

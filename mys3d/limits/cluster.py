@@ -124,6 +124,7 @@ quarantined_stores_max: Final = 2  # Damaged stores kept aside for rescue, besid
 quarantine_period_ms: Final = 3600 * 1000
 quarantined_journals_max: Final = 2  # Journals that could not be trusted, kept aside for rescue: the newest ones.
 registry_buffer_bytes: Final = 8 * MIB  # Registry rows in memory: lost in a crash, replayed from the journal.
+registry_level_bytes: Final = 8 * MIB  # The size of the registry's first level, and of its smallest files.
 # The smallest block cache of the registry. Flushes fill it, so all of it is in use soon.
 registry_cache_bytes: Final = 8 * MIB
 cache_memory_bytes_min: Final = 2 * GIB  # With more memory than this, the caches of registry and blob indexes grow.
@@ -158,7 +159,11 @@ mirror_proved_bytes_per_second: Final = 256 * KIB  # A new mirror whose rows are
 row_key_bytes_max: Final = 4 * key_bytes_max
 # Tombstones in the registry's memory. Each listing skips those where it begins: 1 ms for this many.
 listed_deletes_max: Final = 2_000
-sweep_rows_seconds: Final = 1.0  # How soon further tombstones are flushed to the disk and compacted.
+# A file of the registry is compacted if `tombstones_trigger` of so many adjacent rows are tombstones.
+tombstones_window: Final = 8_192
+# More than one flush of `listed_deletes_max` objects has, and far more than the half that expiring outcomes cause.
+tombstones_trigger: Final = 7_400
+sweep_rows_seconds: Final = 1.0  # How soon further tombstones are flushed to the disk.
 # A batched read barrier or Raft cycle begins with the first turn of the event loop after this time.
 gather_seconds_max: Final = 0.005
 gather_count_max: Final = 32  # It begins earlier once this many requests wait for it. More would save little.

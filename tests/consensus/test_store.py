@@ -4,6 +4,7 @@ import errno
 import random
 import shutil
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,6 +15,7 @@ from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
 from mys3d.registry import entries, keys
 from mys3d.registry.transaction import Overlay
+from tests.harness.waiting import eventually
 
 KIND = 6  # where a record's kind lies
 
@@ -410,6 +412,83 @@ def test_a_flush_that_failed_leaves_the_count_of_removed_rows(tmp_path):
     assert store.listed_deletes_count == 1
     store._rows = rows
     store.close()
+
+
+def settle(store):
+    store.flush()
+    busy = ("rocksdb.compaction-pending", "rocksdb.num-running-compactions")
+    eventually(lambda: not any(map(store._rows.property_int_value, busy)), 60, "no compaction is left", 0.01)
+
+
+def large_store(path):
+    """Of 20 MB, all in the last level. Returns it with the keys of its objects and of their references."""
+    store, chance = RocksStore(path), random.Random(1)
+    names = [(keys.LIVE + b"%06d" % number, keys.REFERENCES + chance.randbytes(32)) for number in range(20_000)]
+    for start in range(0, len(names), 5_000):
+        store.write([(key, chance.randbytes(500)) for pair in names[start : start + 5_000] for key in pair])
+        store.flush()
+    store._rows.compact_range(None, None)
+    return store, names
+
+
+def test_a_few_deletes_do_not_rewrite_the_store(tmp_path):
+    store, names = large_store(tmp_path)
+    before = store.live_files()
+    store.write([(key, None) for pair in names[: limits.listed_deletes_max + 500] for key in pair])
+    settle(store)
+    assert before.keys() < store.live_files().keys()
+    store.close()
+
+
+def test_outcomes_that_expire_do_not_rewrite_the_store(tmp_path):
+    """Once the log is long, each command adds one outcome and removes another."""
+    (store, names), chance = large_store(tmp_path), random.Random(2)
+    before = store.live_files()
+    for number in range(5):  # RocksDB merges four files into the first level
+        store.write([(keys.OUTCOMES + chance.randbytes(16), row) for _ in range(10_000) for row in (b"1", None)])
+        store.write([(keys.APPLIED + b"-", b"1"), *((key, b"1") for key in names[number])])
+        settle(store)
+    assert before.keys() < store.live_files().keys()
+    store.close()
+
+
+def test_a_long_run_of_tombstones_is_compacted(tmp_path):
+    store, names = large_store(tmp_path)
+    store.write([(key, None) for key, _ in names[: limits.tombstones_window]])
+    settle(store)
+    assert sum(file["num_deletions"] for file in store._rows.live_files()) == 0
+    store.close()
+
+
+def test_a_store_of_an_earlier_release_gets_the_present_options_and_keeps_its_checksums(tmp_path, monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(limits, "tombstones_window", 1024)
+        earlier.setattr(limits, "tombstones_trigger", 512)
+        earlier.setattr(limits, "registry_level_bytes", 256 * limits.MIB)
+        store, names = large_store(tmp_path)
+        store.close()
+    store = RocksStore(tmp_path)
+    before = store.live_files()
+    store.write([(key, None) for key, _ in names[:1024]])
+    settle(store)
+    assert before.keys() < store.live_files().keys() and len(list(store.reader().scan(b"", b"~"))) == 40_000 - 1024
+    opened, _ = sorted(tmp_path.glob("OPTIONS-*"))  # the second one is saved after the open
+    wanted = {"block_protection_bytes_per_key=8", f"max_bytes_for_level_base={limits.registry_level_bytes}"}
+    assert wanted <= set(opened.read_text().split())
+    store.close()
+    assert not store_module._has_other_trigger(tmp_path)
+
+
+def test_a_snapshot_skips_the_tombstones_between_two_rows_once(store):
+    names = [b"k%03d" % number for number in range(100)]
+    store.write([(name, name) for name in names])
+    store.write([(name, None) for number, name in enumerate(names) if number not in (0, 50, 51)])
+    expected = {name: name if number in (0, 50, 51) else None for number, name in enumerate(names)}
+    with store.snapshot() as reader:
+        reader._cursor = cursor = Mock(wraps=reader._cursor)
+        assert {name: reader.get(name) for name in names} == expected
+        assert cursor.seek.call_count == 5
+        assert {name: reader.get(name) for name in random.Random(1).choices(names, k=2_000)} == expected
 
 
 def test_a_lookup_reads_a_piece_of_a_large_index_and_not_all_of_it(tmp_path):
