@@ -342,7 +342,7 @@ def _has_other_trigger(path: Path) -> bool:
     """True if the saved options are those of a release that compacts after another number of tombstones."""
     wanted = b"deletion_trigger=%d;" % limits.tombstones_trigger
     try:
-        return any(wanted not in file.read_bytes() for file in list_matching(path, "OPTIONS-*"))
+        return any(wanted not in file.read_bytes() for file in list_matching(path, "OPTIONS-*[0-9]"))
     except OSError:
         return False  # the store opens without them, and saves new ones
 
@@ -382,7 +382,7 @@ def _sized(options: Options, cache: Cache) -> Options:
     options.set_write_buffer_size(limits.registry_buffer_bytes)
     options.set_max_bytes_for_level_base(limits.registry_level_bytes)
     options.set_target_file_size_base(limits.registry_level_bytes)
-    options.set_target_file_size_multiplier(2)  # a large store must not have more files than it can keep open
+    options.set_target_file_size_multiplier(3)  # so that a store of 10 GB can keep all its files open
     options.set_block_based_table_factory(_table_options(cache))
     return options
 

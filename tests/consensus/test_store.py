@@ -455,8 +455,8 @@ def test_outcomes_that_expire_do_not_rewrite_the_store(tmp_path):
 def test_a_long_run_of_tombstones_is_compacted(tmp_path):
     store, names = large_store(tmp_path)
     store.write([(key, None) for key, _ in names[: limits.tombstones_window]])
-    settle(store)
-    assert sum(file["num_deletions"] for file in store._rows.live_files()) == 0
+    store.flush()
+    eventually(lambda: not any(file["num_deletions"] for file in store._rows.live_files()), 60, "they are gone")
     store.close()
 
 
@@ -476,6 +476,7 @@ def test_a_store_of_an_earlier_release_gets_the_present_options_and_keeps_its_ch
     wanted = {"block_protection_bytes_per_key=8", f"max_bytes_for_level_base={limits.registry_level_bytes}"}
     assert wanted <= set(opened.read_text().split())
     store.close()
+    (tmp_path / "OPTIONS-000001.dbtmp").touch()  # as a crash may leave it
     assert not store_module._has_other_trigger(tmp_path)
 
 
