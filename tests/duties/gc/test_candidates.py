@@ -89,8 +89,8 @@ async def test_the_cost_follows_what_was_deleted(make_grid, autojump_clock, monk
     reads = count_reads(grid, monkeypatch)
     await pass_epochs(grid, collector, 2)
     assert grid[0].ports.garbage.deleted_bytes_count == 10 + 120
-    assert reads.pop("lookups") <= 80, "blobs of one partition share their lookup of shards"
-    assert reads == {"rows": 60, "records": 260, "largest": 12}
+    lookups_count = {4: 80, 100: 78}[objects_count]  # two blobs of one partition share their lookups of shards
+    assert reads == {"rows": 60, "lookups": lookups_count, "records": 260, "largest": 12}
     reads.clear()
     await pass_epochs(grid, collector, 2)
     assert not reads
