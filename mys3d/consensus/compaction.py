@@ -7,7 +7,8 @@ have it. A change of voters is flushed at once: a node that loses its journal re
 
 RocksDB keeps a tombstone of each removed row until it is compacted, and a list has to skip the tombstones where it
 begins. In files they trigger a compaction (store.py); in memory they would stay until eight megabytes of other rows
-were written, on an idle cluster for ever. Law: no file keeps a run of `limits.tombstones_trigger` of them for long.
+were written, on an idle cluster for ever. A file with fewer than `limits.tombstones_trigger` of them keeps them until
+further writes cause a compaction.
 Measured: a page of 1,000 keys after 50,000 tombstones in memory takes 24 ms, and 1 ms three seconds after their flush.
 """
 

@@ -330,7 +330,7 @@ def _opened(
     if before_deleting is not None:
         _guard_unnamed_files(path, journal_index, before_deleting)
     path.mkdir(mode=0o700, exist_ok=True)  # a missing parent means that its disk was unmounted
-    if _has_other_trigger(path):  # loaded options cannot be rid of it, so this open only saves new ones
+    if _has_other_trigger(path):  # RocksDB cannot change the trigger in loaded options, so save new ones first
         with closing(Rdict(str(path), options, {"default": options})) as rows:
             rows.set_options(_PROTECTION)
     rows = Rdict(str(path), options, {"default": _reopening(path, cache) or options})

@@ -161,7 +161,7 @@ row_key_bytes_max: Final = 4 * key_bytes_max
 listed_deletes_max: Final = 2_000
 # A file of the registry is compacted if `tombstones_trigger` of so many adjacent rows are tombstones.
 tombstones_window: Final = 8_192
-# More than one flush of `listed_deletes_max` objects has, and far more than the half that expiring outcomes cause.
+# Neither a flush after `listed_deletes_max` deletes reaches this, nor expiring outcomes, which are half tombstones.
 tombstones_trigger: Final = 7_400
 sweep_rows_seconds: Final = 1.0  # How soon further tombstones are flushed to the disk.
 # A batched read barrier or Raft cycle begins with the first turn of the event loop after this time.
