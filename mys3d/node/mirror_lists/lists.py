@@ -143,9 +143,15 @@ class Changes:
         self._is_noted = evidence is not None and evidence.is_noted  # the note may have one of them
         self._number = max((each.number for each in self._open), default=0)
 
-    def change(self, wanted: MirrorList) -> MirrorList:
-        """Commit `wanted` under a new number, without the disks that fail meanwhile. Raises TooFewDisks."""
+    def change(self, wanted: MirrorList, removed: Mapping[str, str] | None = None) -> MirrorList:
+        """Commit `wanted` under a new number, without the disks that fail meanwhile. Raises TooFewDisks.
+
+        `removed` are disks that `wanted` leaves out although they may work. If a mirror fails meanwhile, they would
+        count as failed with it, so they stay in the list where the change is not possible otherwise.
+        """
         while True:
+            if removed and not self._is_enough(wanted):
+                wanted, removed = msgspec.structs.replace(wanted, disks={**wanted.disks, **removed}), None
             self._check(wanted.disks, wanted.mirrors, is_note_current=True)
             self._number = max(self._number + 1, wanted.number)
             wanted = msgspec.structs.replace(wanted, number=self._number)
@@ -170,6 +176,13 @@ class Changes:
         """New disks come first. After a crash, one that lacks a proposal that others have would count as missing."""
         added = set() if self.committed is None else wanted.disks.keys() - self.committed.disks.keys()
         return self._writer.to_disks(wanted.disks, self.committed, wanted, added) if added else set()
+
+    def _is_enough(self, wanted: MirrorList) -> bool:
+        try:
+            self._check(wanted.disks, wanted.mirrors, is_note_current=True)
+        except TooFewDisks:
+            return False
+        return True
 
     def _check(self, reached: Collection[str], mirrors: Sequence[str], is_note_current: bool) -> None:
         if not mirrors or any(set(mirrors).isdisjoint(one.mirrors) for one in self._open):

@@ -33,7 +33,7 @@ from mys3d.messages import Message
 from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
-from mys3d.node.mirror_lists.lists import FORMAT, UNMARKED_FORMAT, Changes, MirrorList, Record, TooFewDisks
+from mys3d.node.mirror_lists.lists import FORMAT, UNMARKED_FORMAT, Changes, MirrorList, Record, TooFewDisks, without
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.locks import Locks, ResidentFiles
 from mys3d.node.mirrors.starting import Start
@@ -188,7 +188,10 @@ class Keeper:
         uses_home: bool,
         ssd_mirrors: Collection[Path] = (),
     ) -> None:
-        """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError."""
+        """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError.
+
+        If a mirror fails meanwhile, other disks may stay in the list until the next call.
+        """
         with self._lock:
             before = self.listed or self._first_list()
             # One that has failed since the caller looked would count as new, and its empty mount point be written to.
@@ -197,7 +200,7 @@ class Keeper:
             wanted = replace(wanted, survive=survive, copies_count=copies_count, uses_home=uses_home)
             wanted = replace(wanted, ssd_mirrors=tuple(sorted(map(str, ssd_mirrors))))
             if _bounded(wanted) != self.listed:
-                self._commit(wanted)
+                self._commit(wanted, without(before, wanted.disks).disks)
 
     def _first_list(self) -> MirrorList:
         data = self.config.data
@@ -255,11 +258,11 @@ class Keeper:
         if wanted != self.listed or self.failure is not None:  # after a failure, some disks have another list
             self._commit(wanted)
 
-    def _commit(self, wanted: MirrorList) -> None:
+    def _commit(self, wanted: MirrorList, removed: Mapping[str, str] | None = None) -> None:
         if self.failure is not None:
             raise self.failure
         try:
-            self.listed = self._changes.change(_bounded(wanted))
+            self.listed = self._changes.change(_bounded(wanted), removed)
         except TooFewDisks as error:
             text = f"{error}, so this node stops; what was acknowledged is on its disks. Mount them, and start it again"
             self.failure = OSError(errno.EIO, text)

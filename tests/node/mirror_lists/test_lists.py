@@ -85,6 +85,11 @@ class Machine:
             self.writes[disk] = self.acknowledged
             self.changes.change(replace(present, disks=present.disks | {disk: disk}, mirrors=(*present.mirrors, disk)))
 
+    def remove_spare(self) -> None:
+        present = self.changes.committed
+        removed = {disk: disk for disk in present.disks if disk not in present.mirrors and self.dice.random() < 0.5}
+        self.changes.change(without(present, removed), removed)
+
 
 def run_at_random(seed: int) -> int:
     dice = Random(seed)
@@ -101,6 +106,8 @@ def run_at_random(seed: int) -> int:
             for _ in range(dice.randrange(5)):
                 machine.is_note_writable = dice.random() < 0.8
                 machine.away |= set(dice.sample(machine.names, dice.choice((0, 1, 1, 2))))
+                if dice.random() < 0.2:
+                    machine.remove_spare()
                 machine.write()
                 if dice.random() < 0.5:
                     machine.mirror_again()

@@ -120,6 +120,29 @@ def test_no_write_continues_after_more_failures_at_once_than_are_survived(make_b
     assert box.keeper().current == (box.places[1],)
 
 
+@pytest.mark.parametrize("removed_count", [1, 2])
+def test_working_disks_that_are_removed_do_not_count_as_failed_beside_a_mirror(make_box, removed_count) -> None:
+    box = make_box(5)
+    keeper, staying = box.with_lists(1), box.places[:-removed_count]
+    box.unplug(1)
+    keeper.describe(staying, 1, 2, uses_home=True)
+    assert (keeper.current, keeper.disks) == ((box.places[1],), box.places[1:])
+    keeper.describe(staying, 1, 2, uses_home=True)
+    assert keeper.disks == staying[1:]
+    keeper.unlock()
+    box.plug(1)
+    assert box.keeper().current == (box.places[1],)
+
+
+def test_a_removed_disk_that_has_failed_too_stops_the_node_and_its_mount_point_stays_empty(make_box) -> None:
+    box = make_box(4)
+    keeper = box.with_lists(1)
+    box.unplug(1, 4)
+    with pytest.raises(OSError, match="2 disks failed at once"):
+        keeper.describe(box.places[:3], 1, 2, uses_home=True)
+    assert list(box.disks[3].iterdir()) == []
+
+
 def test_an_image_that_was_taken_during_a_run_is_stale_after_it(make_box) -> None:
     box = make_box(2)
     keeper = box.with_lists(1)
