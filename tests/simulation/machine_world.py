@@ -41,6 +41,7 @@ class MachineLaws(Laws):
     held_at: dict[Digest, float] = field(default_factory=dict)  # since when a blob has been on its way to a commit
     alone_count: int = 0  # blobs that one of two machines has acknowledged alone
     alone: set[Digest] = field(default_factory=set)  # their digests
+    awaiting_third: set[Digest] = field(default_factory=set)  # acknowledged by two of three homes, and not repaired yet
 
     def held(self, node: SimulatedNode, digest: Digest, owed: int) -> None:
         if node.is_witness:
@@ -49,6 +50,8 @@ class MachineLaws(Laws):
             node.check_stored(digest, owed)
         if self.held_at.get(digest, -math.inf) <= self.named_at.get(digest, -math.inf):
             self.held_at[digest] = self.now()
+        if digest in self.awaiting_third and self._copies(digest) > 2:
+            self.awaiting_third.remove(digest)
 
     def forgot(self, node: SimulatedNode, digest: Digest) -> None:
         """A copy that was moved, or is surplus, goes only when the others are there."""
@@ -63,12 +66,16 @@ class MachineLaws(Laws):
         elsewhere = sum(digest in self.durable.get(each.id, ()) for each in others)
         # What one of two machines wrote alone never had more than two copies, also at `survive` 2. A move between its
         # disks, as after a replacement, ends with a drop that leaves these two.
-        total = min(node.survive + 1, 2) if digest in self.alone and not elsewhere else node.survive + 1
+        # Nor is more promised for a write to two of three homes, even if one of them happened to use two disks.
+        has_two = digest in self.awaiting_third or (digest in self.alone and not elsewhere)
+        total = min(node.survive + 1, 2) if has_two else node.survive + 1
         if len(holders) < min(max(node.copies_owed(), total - elsewhere), len(node.blob_disks())):
             found = f"which is left on {holders} and on {elsewhere} other nodes"
             self.note(f"{node.id[:4]} dropped a copy of blob {digest.hex()[:8]}, {found}")
 
     def quorum(self, digest: Digest, homes_count: int) -> int:
+        if homes_count == 3 and self._copies(digest) == 2:
+            self.awaiting_third.add(digest)
         if homes_count != 2 or not self._may_be_alone(digest):
             return write_quorum(homes_count)
         holders = [node for node in self.nodes if digest in self.durable.get(node.id, ())]
