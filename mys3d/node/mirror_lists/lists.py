@@ -147,7 +147,7 @@ class Changes:
         """Commit `wanted` under a new number, without the disks that fail meanwhile. Raises TooFewDisks.
 
         `removed` are disks that `wanted` leaves out although they may work. If a mirror fails meanwhile, they would
-        count as failed with it, so they stay in the list where the change is not possible otherwise.
+        count as failed with it, so they stay in the list where it would otherwise miss more than `survive` disks.
         """
         while True:
             if removed and not self._is_enough(wanted):

@@ -188,10 +188,7 @@ class Keeper:
         uses_home: bool,
         ssd_mirrors: Collection[Path] = (),
     ) -> None:
-        """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError.
-
-        If a mirror fails meanwhile, other disks may stay in the list until the next call.
-        """
+        """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError."""
         with self._lock:
             before = self.listed or self._first_list()
             # One that has failed since the caller looked would count as new, and its empty mount point be written to.
@@ -201,6 +198,10 @@ class Keeper:
             wanted = replace(wanted, ssd_mirrors=tuple(sorted(map(str, ssd_mirrors))))
             if _bounded(wanted) != self.listed:
                 self._commit(wanted, without(before, wanted.disks).disks)
+            assert self.listed is not None
+            # Removed disks stay only where a mirror has failed, so this ends. They may be unmounted next.
+            while kept := without(self.listed, wanted.disks).disks:
+                self._commit(without(self.listed, kept), kept)
 
     def _first_list(self) -> MirrorList:
         data = self.config.data

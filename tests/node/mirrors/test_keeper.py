@@ -126,9 +126,7 @@ def test_working_disks_that_are_removed_do_not_count_as_failed_beside_a_mirror(m
     keeper, staying = box.with_lists(1), box.places[:-removed_count]
     box.unplug(1)
     keeper.describe(staying, 1, 2, uses_home=True)
-    assert (keeper.current, keeper.disks) == ((box.places[1],), box.places[1:])
-    keeper.describe(staying, 1, 2, uses_home=True)
-    assert keeper.disks == staying[1:]
+    assert (keeper.current, keeper.disks) == ((box.places[1],), staying[1:])
     keeper.unlock()
     box.plug(1)
     assert box.keeper().current == (box.places[1],)
