@@ -16,7 +16,7 @@ from mys3d.config.cluster_settings import SingleMachineWrites
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
 from mys3d.model.names import NodeId
-from mys3d.placement.copies import write_quorum
+from mys3d.placement.copies import replicas_of, write_quorum
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from tests.simulation.archive import PUSHED_BYTES
@@ -74,7 +74,7 @@ class MachineLaws(Laws):
             self.note(f"{node.id[:4]} dropped a copy of blob {digest.hex()[:8]}, {found}")
 
     def quorum(self, digest: Digest, homes_count: int) -> int:
-        if homes_count == 3 and self._copies(digest) == 2:
+        if homes_count == 3 and self._copies(digest) == 2 and replicas_of(queries.layout(self.newest_rows())) == 3:
             self.awaiting_third.add(digest)
         if homes_count != 2 or not self._may_be_alone(digest):
             return write_quorum(homes_count)
