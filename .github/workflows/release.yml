@@ -1,4 +1,4 @@
-# Publishes a version tag to each destination that has credentials. See docs/develop/releasing.md.
+# Publishes a version tag to each destination that has credentials. See docs/develop/publishing.md.
 name: Release
 
 on:

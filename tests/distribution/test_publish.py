@@ -71,7 +71,7 @@ def test_the_workflow_and_its_page_have_every_setting_that_publishing_needs() ->
     job = yaml.safe_load((WORKFLOWS / "release.yml").read_text())["jobs"]["publish"]
     assert set(job["steps"][-1]["env"]) == needed | {"PART"}
     assert set(job["strategy"]["matrix"]["part"]) == set(build.PARTS)
-    assert needed <= set(re.findall(r"`(\w+)`", (ROOT / "docs" / "develop" / "releasing.md").read_text()))
+    assert needed <= set(re.findall(r"`(\w+)`", (ROOT / "docs" / "develop" / "publishing.md").read_text()))
 
 
 def test_the_workflows_may_only_read_the_repository() -> None:
