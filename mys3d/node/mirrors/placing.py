@@ -498,7 +498,18 @@ class Placing:
     def _is_spare(self, path: Path, kept_count: int) -> bool:
         """True if enough mirrors remain without this one, and one of them is on a disk that is in service."""
         others = [each for each in self._current() if each != path]
-        return path in self._current() and len(others) >= kept_count and not all(map(self._has_failed, others))
+        if path not in self._current() or self._is_removal_blocked(path):
+            return False
+        return len(others) >= kept_count and not all(map(self._has_failed, others))
+
+    def _is_removal_blocked(self, path: Path) -> bool:
+        """True for a disk that is being removed while the others are too few for its blobs, as after a failure."""
+        listed, directories = self._keeper.listed, self._ports.blobs.usage().directories
+        staying = {each.disk for each in directories if not each.offline and not each.is_leaving}
+        own = {each.disk for each in self._blob_directories(path)}
+        is_going = self._is_leaving(path) and bool(own - staying)
+        # The list of a witness has the copies of a storage node, but a witness wants only one mirror.
+        return is_going and listed is not None and len(staying) < min(listed.copies_count, self._wanted_count)
 
     async def _wipe(self, paths: Sequence[Path]) -> None:
         """An old mirror has the keys, and metadata that was deleted since."""

@@ -348,6 +348,45 @@ async def test_a_disk_that_is_being_removed_keeps_its_mirror_until_another_has_o
     assert attempts == [before] * 3
 
 
+@pytest.mark.parametrize(
+    ("old", "failing", "way_out"), [(0, "new", "add"), (1, "new", "add"), (1, "new", "survive"), (1, "d1", "add")]
+)
+async def test_a_disk_keeps_its_mirror_while_a_failure_blocks_its_replacement(
+    make_box, monkeypatch, old, failing, way_out
+) -> None:
+    box = make_box(2)
+    new, third = box.root / "new", box.root / "third"
+    new.mkdir(), third.mkdir()
+    disk_of = devices.disk_of
+    monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if box.root in path.parents else "system")
+    async with box.running() as node:
+        await until(lambda: current(node) == set(box.places))
+        await box.put("kept", LARGE)
+        filled = fail_during_next_filling(node, box.root / failing, monkeypatch)
+        await node.ports.disks.replace(str(box.disks[old]), str(new), insists=True)
+        await filled.wait()
+        for _ in range(2):
+            async with node.placing._looking:
+                await node.placing._arrange()
+        assert box.places[old] in current(node)
+        wanted = {box.places[1 - old] if failing == "new" else new / "blobs" / "mirror"}
+        if way_out == "add":
+            await node.ports.disks.add(str(third), insists=True)
+            wanted.add(third / "blobs" / "mirror")
+        else:
+            await node.ports.registry.propose(ChangeSettings(survive=0))
+        await until(lambda: current(node) == wanted)
+        assert await box.get("kept") == LARGE
+
+
+async def test_a_removal_ends_although_the_other_disks_have_room_for_only_one_mirror(make_box) -> None:
+    box = make_box(3)
+    async with box.running(registry_path=box.disks[1] / "registry") as node:
+        await until(lambda: box.places[2] in current(node))
+        await node.ports.disks.remove(str(box.disks[2]))
+        await until(lambda: len(node.blobs.usage().directories) == 2)
+
+
 @pytest.mark.slow
 async def test_a_single_machine_keeps_a_disk_that_its_command_leaves_out(make_box) -> None:
     box = make_box(2)
