@@ -56,6 +56,16 @@ def mirrors_per_node(replicas: int, survive: int, with_shards: bool = False) -> 
     return max(copies, 2) if with_shards or (survive and replicas < limits.replicas_max) else copies
 
 
+def wanted_per_node(
+    replicas: int, settings: ClusterSettings, plan: CodingPlan | None, *, is_witness: bool
+) -> tuple[int, int]:
+    """The copies of each blob and the mirrors that a node keeps. A witness needs only one disk."""
+    if is_witness:
+        return 1, 1
+    survive = settings.survive
+    return copies_per_node(replicas, survive), mirrors_per_node(replicas, survive, has_shards(settings, plan))
+
+
 def has_shards(settings: ClusterSettings, plan: CodingPlan | None) -> bool:
     """True while nodes hold shards, or may be given some at any moment."""
     return plan is not None or (settings.erasure_coding is ErasureCoding.ON and settings.survive > 0)

@@ -50,6 +50,9 @@ def config_of(tmp_path: Path) -> Callable[..., NodeConfig]:
 def make_box(config_of, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[int], Box]:
     """A machine with several disks, without root."""
 
+    def disk_of(path: Path) -> str:
+        return path.relative_to(tmp_path).parts[0] if tmp_path in path.parents else "system"
+
     def make(count: int) -> Box:
         box = Box(config_of(), tmp_path, count)
 
@@ -58,7 +61,7 @@ def make_box(config_of, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Call
             return box.nodes[-1]
 
         monkeypatch.setattr(running, "Node", watched)
-        monkeypatch.setattr(devices, "disk_of", lambda path: path.relative_to(tmp_path).parts[0])
+        monkeypatch.setattr(devices, "disk_of", disk_of)
         monkeypatch.setattr(limits, "mirror_placing_seconds", 0.05)
         return box
 

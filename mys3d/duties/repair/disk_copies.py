@@ -35,7 +35,7 @@ from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
 from mys3d.model.scrub import CompleteCopies
 from mys3d.model.shards import DirectoryId, Goal
-from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
+from mys3d.placement.copies import replicas_of, wanted_per_node
 from mys3d.ports import AppliedEntry, DirectoryUsage, Misplaced, Ports
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
@@ -108,10 +108,8 @@ class DiskCopying:
         view = self._ports.registry.view()
         if (layout := queries.layout(view)) is None:
             return None
-        replicas, survive = replicas_of(layout), queries.settings(view).survive
-        copies_count = 1 if is_witness(self._ports) else copies_per_node(replicas, survive)
-        with_shards = has_shards(queries.settings(view), queries.coding_plan(view))
-        return copies_count, mirrors_per_node(replicas, survive, with_shards)
+        settings, plan = queries.settings(view), queries.coding_plan(view)
+        return wanted_per_node(replicas_of(layout), settings, plan, is_witness=is_witness(self._ports))
 
     def _raise(self) -> None:
         self._ports.disks.use_tiers(queries.settings(self._ports.registry.view()).is_tiered)

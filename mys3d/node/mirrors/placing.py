@@ -24,7 +24,7 @@ from mys3d.config.cluster_settings import DiskTiering
 from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place, TargetFailed
 from mys3d.disks import devices
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, is_witness
 from mys3d.duties.window import is_closed
 from mys3d.errors import Unavailable, own_message_of
 from mys3d.filesystem.durable import sync_folder
@@ -34,7 +34,7 @@ from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.audit_move import AuditMoving
 from mys3d.node.mirrors.keeper import Keeper
-from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
+from mys3d.placement.copies import replicas_of, wanted_per_node
 from mys3d.ports import AppliedEntry, DirectoryUsage, Mirror, Mirrors, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
@@ -311,10 +311,9 @@ class Placing:
         keeper, view = self._keeper, self._ports.registry.view()
         layout, survive = queries.layout(view), queries.settings(view).survive
         replicas = 1 if layout is None else replicas_of(layout)
-        own = queries.member(view, self._ports.node)
-        with_shards = has_shards(queries.settings(view), queries.coding_plan(view))
-        is_witness = own is not None and own.is_witness
-        self._wanted_count = 1 if is_witness else mirrors_per_node(replicas, survive, with_shards)
+        copies_count, self._wanted_count = wanted_per_node(
+            replicas, queries.settings(view), queries.coding_plan(view), is_witness=is_witness(self._ports)
+        )
         directories = self._ports.blobs.usage().directories
         inner = [each.is_leaving for each in directories if Path(each.path).is_relative_to(self._home)]
         is_moving = bool(inner) and all(inner)  # its only mirror needs a list to move, too
@@ -332,7 +331,6 @@ class Placing:
         await self._drop_lost()
         await self._end_pauses([site.path for site in sites])
         disks = await self._listable([site.path for site in sites])
-        copies_count = copies_per_node(replicas, survive)
         if replicas > 1:
             survive = tolerated_in_cluster(survive, len(disks))
         if self._awaits_audit():  # outside the list, a new log would begin
@@ -508,8 +506,7 @@ class Placing:
         staying = {each.disk for each in directories if not each.offline and not each.is_leaving}
         own = {each.disk for each in self._blob_directories(path)}
         is_going = self._is_leaving(path) and bool(own - staying)
-        # The list of a witness has the copies of a storage node, but a witness wants only one mirror.
-        return is_going and listed is not None and len(staying) < min(listed.copies_count, self._wanted_count)
+        return is_going and listed is not None and len(staying) < listed.copies_count
 
     async def _wipe(self, paths: Sequence[Path]) -> None:
         """An old mirror has the keys, and metadata that was deleted since."""

@@ -13,9 +13,11 @@ from mys3d.blobs import identity
 from mys3d.consensus.mirrors.filling import Filling
 from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
 from mys3d.disks import devices
+from mys3d.duties.repair import disk_copies
 from mys3d.errors import Rejected, Unavailable
 from mys3d.messages import verbatim
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors import placing
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.placing import Placing, Site, chosen
 from mys3d.registry.commands import ChangeSettings
@@ -138,8 +140,7 @@ async def test_a_filling_that_fails_at_its_source_blames_no_disk_and_is_repeated
 async def test_a_disk_that_is_exchanged_between_two_looks_does_not_count_as_a_failure_later(
     make_box, monkeypatch
 ) -> None:
-    box, disk_of = make_box(4), devices.disk_of
-    monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if box.root in path.parents else "system")
+    box = make_box(4)
     async with box.running(cluster={"survive": 1}) as node:
         await until(lambda: len(node.metadata.keeper.disks) == 4)
         spare = min(set(box.places) - current(node))
@@ -357,8 +358,6 @@ async def test_a_disk_keeps_its_mirror_while_a_failure_blocks_its_replacement(
     box = make_box(2)
     new, third = box.root / "new", box.root / "third"
     new.mkdir(), third.mkdir()
-    disk_of = devices.disk_of
-    monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if box.root in path.parents else "system")
     async with box.running() as node:
         await until(lambda: current(node) == set(box.places))
         await box.put("kept", LARGE)
@@ -377,6 +376,20 @@ async def test_a_disk_keeps_its_mirror_while_a_failure_blocks_its_replacement(
             await node.ports.registry.propose(ChangeSettings(survive=0))
         await until(lambda: current(node) == wanted)
         assert await box.get("kept") == LARGE
+
+
+async def test_a_witness_gives_up_the_mirror_on_one_of_its_two_disks(make_box, monkeypatch) -> None:
+    box = make_box(2)
+    async with box.running() as node:
+        await until(lambda: current(node) == set(box.places))
+        assert node.placing._keeper.listed.copies_count == 2
+        for module in (placing, disk_copies):
+            monkeypatch.setattr(module, "is_witness", lambda ports: True)
+        await node.ports.registry.propose(ChangeSettings(survive=1))
+        await until(lambda: node.ports.disks.copies_count == 1)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(lambda: current(node) == {box.places[1]})
+        assert node.placing._keeper.listed.copies_count == 1
 
 
 async def test_a_removal_ends_although_the_other_disks_have_room_for_only_one_mirror(make_box) -> None:
