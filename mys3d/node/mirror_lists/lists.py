@@ -150,9 +150,13 @@ class Changes:
         count as failed with it, so they stay in the list where it would otherwise miss more than `survive` disks.
         """
         while True:
-            if removed and not self._is_enough(wanted):
+            try:
+                self._check(wanted.disks, wanted.mirrors, is_note_current=True)
+            except TooFewDisks:
+                if not removed:
+                    raise
                 wanted, removed = msgspec.structs.replace(wanted, disks={**wanted.disks, **removed}), None
-            self._check(wanted.disks, wanted.mirrors, is_note_current=True)
+                continue
             self._number = max(self._number + 1, wanted.number)
             wanted = msgspec.structs.replace(wanted, number=self._number)
             self._open.append(wanted)
@@ -176,13 +180,6 @@ class Changes:
         """New disks come first. After a crash, one that lacks a proposal that others have would count as missing."""
         added = set() if self.committed is None else wanted.disks.keys() - self.committed.disks.keys()
         return self._writer.to_disks(wanted.disks, self.committed, wanted, added) if added else set()
-
-    def _is_enough(self, wanted: MirrorList) -> bool:
-        try:
-            self._check(wanted.disks, wanted.mirrors, is_note_current=True)
-        except TooFewDisks:
-            return False
-        return True
 
     def _check(self, reached: Collection[str], mirrors: Sequence[str], is_note_current: bool) -> None:
         if not mirrors or any(set(mirrors).isdisjoint(one.mirrors) for one in self._open):
