@@ -167,10 +167,11 @@ class MachineWorld(World):
     async def _lose_everything_but_disks(self) -> None:
         """All power goes with an acknowledgement, and of two machines one that has a single disk loses its blobs."""
         self.storm.calm_down()
+        patience = 5.0 if self.problems else HEAL_SECONDS_MAX
         try:
-            await until(lambda: not self.lacking(), 5.0 if self.problems else HEAL_SECONDS_MAX, every=0.5)
-            await trio.sleep(2 * RETURN_SECONDS)
-            await until(self._has_second_copies, 5.0 if self.problems else HEAL_SECONDS_MAX, every=0.5)
+            await until(lambda: not self.lacking(), patience, every=0.5)
+            await trio.sleep(2 * RETURN_SECONDS)  # a machine may still write alone during this time
+            await until(lambda: not self.lacking(), patience, every=0.5)
             await self.archive.put(self.dice.choice(self.nodes), self.dice.choice((200, PUSHED_BYTES)))
         except Unavailable as error:
             self.problems.append(f"copies did not come back: {error} {self.describe()}")
@@ -179,13 +180,6 @@ class MachineWorld(World):
         plain = [node for node in self.nodes if not node.is_witness and not isinstance(node, Machine)]
         if plain and len(self.nodes) > 1 and not self.problems:
             self.dice.choice(plain).wipe("blobs")
-
-    def _has_second_copies(self) -> bool:
-        """`lacking` goes by each node's own rows, and one that was cut off does not know yet what it has missed."""
-        if any(node.ports is None for node in self.nodes):
-            return False
-        alone, durable = self.laws.alone.intersection(self.laws.copied()), self.laws.durable.values()
-        return all(sum(digest in held for held in durable) > 1 for digest in alone)
 
     def full_tolerance(self) -> tuple[int, int]:
         if sum(not node.is_witness for node in self.nodes) > 2:

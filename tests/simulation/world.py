@@ -442,15 +442,18 @@ class World:
         return is_quiet and len({node.applied() for node in self.nodes}) == 1 and not self.lacking()
 
     def lacking(self) -> list[str]:
-        """Referenced blobs that a home does not hold, and homes that are down."""
+        """Referenced blobs that a home does not hold, and homes that are down.
+
+        It reads the newest rows, because a node that was cut off does not know yet what it has missed.
+        """
         problems = []
         for node in self.nodes:
             if node.node is None:
                 problems.append(f"{node.id[:4]} is down")
                 continue
-            reader = node.rows()
+            reader = self.laws.newest_rows()
             layout = queries.layout(reader)
-            if layout is None:
+            if layout is None or queries.layout(node.rows()) is None:
                 problems.append(f"{node.id[:4]} knows no layout any more")
                 continue
             homes = layout.target or layout.base
