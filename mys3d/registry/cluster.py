@@ -190,8 +190,8 @@ class JoinMember(msgspec.Struct, frozen=True, array_like=True, tag="join"):
 
 
 class UpdateMember(msgspec.Struct, frozen=True, array_like=True, tag="member"):
-    """Change what a member says of itself. None: keep. Refused: NO_SUCH_MEMBER, NAME_TAKEN,
-    MEMBER_VOTES (another incarnation of a voter: it loses its vote first)."""
+    """Change what a member says of itself. None: keep. Refused: NO_SUCH_MEMBER (also to activate a removed one),
+    NAME_TAKEN, MEMBER_VOTES (another incarnation of a voter: it loses its vote first)."""
 
     node: NodeId
     incarnation: bytes | None = None
@@ -218,6 +218,9 @@ class UpdateMember(msgspec.Struct, frozen=True, array_like=True, tag="member"):
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         member = members.member(tx, self.node)
         if member is None:
+            return Rejected(Reason.NO_SUCH_MEMBER, self.node)
+        is_late = self.state is MemberState.ACTIVE and member.state is MemberState.LEAVING  # it raced with a removal
+        if is_late and members.lowest_level(tx) >= members.FINAL_REMOVALS:
             return Rejected(Reason.NO_SUCH_MEMBER, self.node)
         if self.incarnation not in (None, member.incarnation) and self.node in members.voters(tx):
             return Rejected(Reason.MEMBER_VOTES, self.node)

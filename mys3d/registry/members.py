@@ -71,6 +71,7 @@ MISSING_DELETES: Final = 5  # from this level on, a client's delete with If-Matc
 LEADING_SLASHES: Final = 5  # from this level on, a bucket can drop the leading slashes of keys
 BUCKET_COUNTERS: Final = 5  # from this level on, a node tells what it has served for each bucket
 MANAGED_FILES: Final = 5  # from this level on, a declared file can manage what it declares
+FINAL_REMOVALS: Final = 5  # from this level on, a removed member never becomes active again
 MAINTENANCE_WINDOWS: Final = 4  # from this level on, routine work can wait for a maintenance window
 WRONG_SHARDS: Final = 4  # from this level on, a node tells the fingerprints of its shards, and quarantines wrong ones
 

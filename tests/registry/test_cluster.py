@@ -1,6 +1,7 @@
 """The cluster; for refusals see transcripts/cluster.txt."""
 
 import msgspec
+import pytest
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
@@ -69,6 +70,16 @@ def test_a_leaving_member_is_removed_once_it_has_no_vote_and_no_partition(machin
     assert queries.member(machine.rows, "n2") is None
     machine.done(UpdateMember("n1", state=MemberState.LEAVING))
     assert machine.do(RemoveMember("n1")) == Rejected(Reason.STILL_NEEDED, "n1")
+
+
+@pytest.mark.parametrize(("level", "state"), [(LEVEL, MemberState.LEAVING), (4, MemberState.ACTIVE)])
+def test_the_end_of_a_join_does_not_undo_a_removal_once_all_members_know_that_rule(machine, level, state):
+    machine.join("n2")
+    for node in ("n1", "n2"):
+        machine.done(UpdateMember(node, level=level))
+    machine.done(UpdateMember("n2", state=MemberState.LEAVING))
+    machine.do(UpdateMember("n2", state=MemberState.ACTIVE))
+    assert queries.member(machine.rows, "n2").state is state
 
 
 def test_an_access_key_is_stored_sealed(machine):
