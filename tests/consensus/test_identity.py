@@ -148,6 +148,24 @@ def test_a_pair_does_not_become_one_while_both_have_their_journals(hand):
     assert world.nodes[A].raft.voters_row.now() == {A, B}
 
 
+@pytest.mark.parametrize("is_flushed", [True, False])
+def test_the_last_of_three_leads_after_a_crash_only_if_its_rows_say_that_two_were_left(world, is_flushed):
+    """The second has renounced its vote. Only from the rows does the last one know that a third is not needed."""
+    world.change(A, C, votes=False)
+    world.pump(8, 0.01)
+    assert world.nodes[B].raft.voters_row.is_pair()
+    if is_flushed:
+        world.flush(A)
+    world.kill(C)
+    world.members = (A, B)
+    lose(world, B)
+    world.kill(A)
+    world.start(A)
+    world.time += 10
+    world.pump(40)
+    assert world.nodes[A].raft.is_leader() == is_flushed
+
+
 def test_the_third_voter_receives_its_promotion_when_both_others_hold_it(hand):
     world = world_of(hand, A, B)
     world.members = (A, B, C)
