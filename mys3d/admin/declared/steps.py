@@ -346,8 +346,9 @@ class Planner:
             if not is_rotated_by_hand:
                 sealed = self._vault.seal(key.access_key, wanted.secret, self._ports.entropy.token(NONCE_BYTES))
                 step.changes.append(ReplaceSecrets(self._vault.generation, (Replacement(key.access_key, b"", sealed),)))
-                # An earlier secret may have been replaced because it had leaked.
-                if not known or secret in known or self._was_given_in_other_case(reader, wanted, secret):
+                # An earlier secret may have been replaced because it had leaked. Only given ones are on record.
+                was_given = known[:1] not in ((), (self.digest(wanted.name.lower(), ""),))
+                if not was_given or secret in known or self._was_given_in_other_case(reader, wanted, secret):
                     step.risks.append((Risk.SECRET, ""))
         elif not wanted.secret and known[:1] not in ((), (secret,)):  # a new one would lock its clients out
             step.note("secret", "the one that was given", "a generated one", is_kept=True)

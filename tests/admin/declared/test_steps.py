@@ -129,3 +129,11 @@ async def test_a_leaked_secret_does_not_return_unasked_under_any_case_of_the_nam
     await users.rotate_secrets(*node, calls.RotateSecrets(("App",)))
     done = await revise(node, 3, {"users": {name: {"secret": "leaked-secret"}}})
     assert f"3 secret keys.{name}" in done.unacknowledged
+
+
+async def test_a_key_with_a_generated_secret_asks_before_it_gets_a_given_one(node: Node) -> None:
+    generated = (await revise(node, 1, {"users": {"app": {"new_secret_file": "a"}}})).secrets[0].secret_key
+    given = {"users": {"app": {"secret": generated}}}  # as with secret_file = "a"
+    assert (await revise(node, 2, given, dry_run=True)).outcome == "applied"
+    await users.rotate_secrets(*node, calls.RotateSecrets(("app",)))
+    assert (await revise(node, 2, given)).unacknowledged == ["2 secret keys.app"] and secret(node) != generated
