@@ -99,7 +99,9 @@ class Planner:
         """All that need a look. Access is taken away first, and a bucket is opened last."""
         records = list(declared.records(reader))
         gone = [each for each in records if replace(each.subject, setting="") not in self.things]
-        removed = [each.subject for each in gone if not each.is_removed]
+        left = [each for each in gone if not each.is_removed]
+        renamed = [each.subject for each in left if self._new_entry(reader, each)]  # once that entry has its record
+        removed = [each.subject for each in left if each.subject not in renamed]
         old = sorted((each for each in gone if each.is_removed), key=lambda each: each.revision)
         forgotten = [each.subject for each in old if not _is_there(reader, each)][: -limits.declared_removed_max]
         named = {table: [each for each in self.things if each.table == table] for table in TABLES.values()}
@@ -109,7 +111,7 @@ class Planner:
             for subject in (bucket, *(replace(bucket, setting=name) for name in SETTINGS))
         ]
         others = [each for table in ("targets", "policies", "groups", "users") for each in named[table]]
-        return [*removed, *forgotten, *others, *buckets, *named["keys"]]
+        return [*removed, *forgotten, *others, *renamed, *buckets, *named["keys"]]
 
     def step(self, reader: Reader, subject: Subject) -> Step:
         step = Step(subject, declared.record(reader, subject))
@@ -365,7 +367,10 @@ class Planner:
                 step.risks.append((Risk.ENABLE, ""))
 
     def _remove(self, reader: Reader, step: Step) -> None:
-        """A bucket stays as it is, a group loses its declared policies, and a user or key is disabled."""
+        """A bucket stays as it is, a group loses its declared policies, and a user or key is disabled.
+
+        A user that the file declares under a new name only loses the rights that its new entry lacks.
+        """
         former, (table, name, _) = step.before, msgspec.structs.astuple(step.subject)
         if former is None:
             return
@@ -375,12 +380,24 @@ class Planner:
             ours = _same(former, str(rights.created_at))
             if (after := self._with_rights(reader, step, of_group(name), rights, ours, (), ())) != rights:
                 step.changes.append(changed(of_group(name), after))
+        elif (entry := self._new_entry(reader, former)) is not None:
+            holder = of_user(UserId(former.identity))
+            rights = queries.rights(reader, holder) or NONE
+            after = self._with_rights(reader, step, holder, rights, former, entry.policies, entry.groups)
+            if after != rights:
+                step.changes.append(changed(holder, after))
         elif table in ("users", "keys"):
             step.changes += _disabling(reader, step, former)
             step.after = replace(former, is_removed=True, is_disabled=bool(step.changes))
             if step.changes:
                 step.shuts_out = queries.called(reader, UserId(former.identity))
                 step.note(table.removesuffix("s"), "enabled", "disabled")
+
+    def _new_entry(self, reader: Reader, former: Record) -> User | None:
+        """The entry that declares the user of a record under its present name, which IAM can change."""
+        user = queries.user(reader, UserId(former.identity)) if former.subject.table == "users" else None
+        entry = None if user is None else self.things.get(subject_of(User(user.name)))
+        return entry if isinstance(entry, User) and queries.user_named(reader, entry.name) == former.identity else None
 
 
 def subject_of(thing: Thing) -> Subject:

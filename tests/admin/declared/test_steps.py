@@ -11,6 +11,7 @@ from mys3d.admin.access import rights, users
 from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
 from mys3d.registry import queries
+from mys3d.registry.commands import RenameUser
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
 from tests.admin.declared.test_apply import ROOT, Dying, Node
@@ -137,3 +138,14 @@ async def test_a_key_with_a_generated_secret_asks_before_it_gets_a_given_one(nod
     assert (await revise(node, 2, given, dry_run=True)).outcome == "applied"
     await users.rotate_secrets(*node, calls.RotateSecrets(("app",)))
     assert (await revise(node, 2, given)).unacknowledged == ["2 secret keys.app"] and secret(node) != generated
+
+
+async def test_a_user_that_was_renamed_by_hand_and_in_the_file_stays_enabled(node: Node) -> None:
+    ports, entry = node[0], key()["users"]["app"]
+    await revise(node, 1, {"users": {"app": entry | {"policies": ["read-only", "write-only"]}}})
+    await ports.registry.propose(RenameUser(queries.user_named(ports.registry.view(), "app"), "shop"))
+    done = await revise(node, 2, {"users": {"shop": entry | {"policies": ["read-only"]}}})
+    assert (done.outcome, done.differences, secret(node, "K")) == ("applied", [], "a-secret")
+    assert (await rights.change_rights(ports, calls.ChangeRights("shop"))).policies == ["read-only"]
+    await revise(node, 3, {})
+    assert DISABLED in (await rights.change_rights(ports, calls.ChangeRights("shop"))).policies
