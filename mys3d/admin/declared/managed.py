@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access.policy_sizes import check_sizes
+from mys3d.admin.access.rights import NONE
 from mys3d.admin.calls import DeclaredFault, DeclaredOutcome
 from mys3d.admin.declared.differences import found
 from mys3d.admin.declared.memory import digest_of, memory_of
@@ -27,6 +28,7 @@ from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.messages import Message
+from mys3d.model.access import DISABLED
 from mys3d.model.encryption import DIGEST_KEY
 from mys3d.model.names import AccessKey, Instant, LogIndex, UserId
 from mys3d.ports import Ports
@@ -35,6 +37,7 @@ from mys3d.registry.codec import encode
 from mys3d.registry.commands import ApplyDeclared, BeginRevision, PutPolicy, SetRights
 from mys3d.registry.declared import Managed, Subject
 from mys3d.registry.outcomes import Moment
+from mys3d.registry.rights import of_user
 from mys3d.registry.transaction import Overlay, Reader
 
 Save = Callable[[Key, str], Awaitable[None]]  # keeps the secret of a key that got a random one
@@ -169,8 +172,7 @@ def _try(planner: Planner, state: State, now: Instant, reader: Reader) -> tuple[
         except Rejected as refusal:
             if is_sound:  # otherwise it may only repeat a fault in other words
                 trial.faults.append(DeclaredFault(_path_of(planner, subject), message_of(refusal)))
-    if not managed.finished:
-        trial.steps += _left_behind(reader, planner)
+    trial.steps += _left_behind(rows, planner)
     shutting = [step for step in trial.steps if step.shuts_out]
     if len({step.shuts_out for step in shutting}) > 1:
         users = {step.shuts_out for step in shutting if step.subject.table == "users"}
@@ -181,15 +183,22 @@ def _try(planner: Planner, state: State, now: Instant, reader: Reader) -> tuple[
 
 
 def _left_behind(reader: Reader, planner: Planner) -> Iterator[Step]:
-    """Report the users and keys that a file without the switch has added, and that the first managed one lacks."""
+    """Report the users and keys that an earlier file named and this one lacks, and that work all the same.
+
+    A file without the switch has added them, or someone has enabled or created them again by hand.
+    """
     known = set(memory_of(reader).known)
-    for user in queries.users(reader) if known else ():
-        things: list[Thing] = [Key(name, user.name, ()) for name in queries.access_keys(reader, user.id)]
-        things.insert(0, User(user.name))
-        for thing in things:
-            if digest_of(thing) in known and (subject := subject_of(thing)) not in planner.things:
+    removed = {each.subject for each in declared.records(reader) if each.is_removed}
+    for user in queries.users(reader) if known or removed else ():
+        if DISABLED in dict((queries.rights(reader, of_user(user.id)) or NONE).inline):
+            continue
+        stored = filter(None, (queries.credential(reader, name) for name in queries.access_keys(reader, user.id)))
+        things: list[Thing] = [Key(each.access_key, user.name, ()) for each in stored if not each.is_disabled]
+        for thing in (User(user.name), *things):
+            subject = subject_of(thing)
+            if subject not in planner.things and (subject in removed or digest_of(thing) in known):
                 step = Step(subject, None)
-                step.note(subject.table.removesuffix("s"), "one of an earlier file", "absent", is_kept=True)
+                step.note(subject.table.removesuffix("s"), "enabled", "removed", is_kept=True)
                 yield step
 
 

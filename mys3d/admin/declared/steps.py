@@ -342,7 +342,8 @@ class Planner:
     def _change_key(self, reader: Reader, step: Step, wanted: Key, key: Credential, policy: str) -> None:
         secret, former = self.digest(wanted.name.lower(), wanted.secret), _same(step.before, key.user)
         known = () if former is None else former.secrets
-        if wanted.secret and self._vault.open(key.access_key, key.sealed_secret) != wanted.secret:
+        present = self._vault.open(key.access_key, key.sealed_secret)
+        if wanted.secret and present != wanted.secret:
             is_rotated_by_hand = known[:1] == (secret,)
             step.note("secret", "another one", "that of the file", is_kept=is_rotated_by_hand)
             if not is_rotated_by_hand:
@@ -352,7 +353,7 @@ class Planner:
                 was_given = known[:1] not in ((), (self.digest(wanted.name.lower(), ""),))
                 if not was_given or secret in known or self._was_given_in_other_case(reader, wanted, secret):
                     step.risks.append((Risk.SECRET, ""))
-        elif not wanted.secret and known[:1] not in ((), (secret,)):  # a new one would lock its clients out
+        elif not wanted.secret and self.digest(wanted.name.lower(), present) in known:  # its clients still use it
             step.note("secret", "the one that was given", "a generated one", is_kept=True)
         if (policy or (former is not None and former.has_limits)) and policy != key.policy:
             step.changes.append(ChangeKey(key.access_key, policy=policy))

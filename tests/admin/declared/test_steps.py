@@ -10,11 +10,12 @@ from mys3d.admin import calls
 from mys3d.admin.access import rights, users
 from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
+from mys3d.policy.ready_made import DENIAL
 from mys3d.registry import queries
 from mys3d.registry.commands import RenameUser
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
-from tests.admin.declared.test_apply import ROOT, Dying, Node
+from tests.admin.declared.test_apply import ROOT, Dying, Node, apply
 from tests.admin.declared.test_managed import APP, DENY, agreed, bucket, key, revise, secret, settings_of
 
 node = test_apply.node  # a fixture
@@ -149,3 +150,32 @@ async def test_a_user_that_was_renamed_by_hand_and_in_the_file_stays_enabled(nod
     assert (await rights.change_rights(ports, calls.ChangeRights("shop"))).policies == ["read-only"]
     await revise(node, 3, {})
     assert DISABLED in (await rights.change_rights(ports, calls.ChangeRights("shop"))).policies
+
+
+@pytest.mark.parametrize("history", ["removed with the switch", "created again by hand", "enabled by hand"])
+async def test_a_removed_user_is_reported_for_as_long_as_it_works(node: Node, history: str) -> None:
+    ports, vault = node
+    await (apply(node, APP) if history == "removed with the switch" else revise(node, 1, APP))
+    if history == "created again by hand":
+        await users.delete_user(ports, calls.DeleteUser("app"))
+        await users.add_user(ports, "app", account=ROOT)
+        await users.create_key(ports, vault, calls.CreateKey("app", access_key="app"))
+    await revise(node, 2, {})
+    if history == "enabled by hand":
+        assert (await revise(node, 2, {})).differences == []
+        await rights.change_rights(ports, calls.ChangeRights("app", detach=(DISABLED,)))
+        await users.change_key(ports, calls.ChangeKey("app", state=calls.KeyState.ENABLED))
+    for revision in (2, 3, 3):
+        done = await revise(node, revision, {})
+        assert [(each.thing, each.field) for each in done.differences] == [("app", "user"), ("app", "key")]
+    await rights.change_rights(ports, calls.ChangeRights("app", attach=(DISABLED,), text=DENIAL))
+    assert (await revise(node, 3, {})).differences == []
+
+
+async def test_a_given_secret_that_the_file_has_dropped_is_reported_until_it_is_rotated(node: Node) -> None:
+    generated = {"users": {"app": {"new_secret_file": "a"}}}
+    await revise(node, 1, APP)
+    for revision in (2, 2, 3):
+        assert [each.field for each in (await revise(node, revision, generated)).differences] == ["secret"]
+    await users.rotate_secrets(*node, calls.RotateSecrets(("app",)))
+    assert (await revise(node, 3, generated)).differences == []
