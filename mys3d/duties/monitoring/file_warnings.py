@@ -26,5 +26,6 @@ UNFINISHED: Final = Template(
 
 def of_unfinished(reader: Reader, now: int) -> Iterator[Problem]:
     state = managed(reader)
-    if state.finished < state.revision and now - state.begun_at > 1000 * limits.declared_unfinished_seconds:
+    # A beginning in the future was dated by a wrong clock, and must not hide the warning until then.
+    if state.finished < state.revision and abs(now - state.begun_at) > 1000 * limits.declared_unfinished_seconds:
         yield UNFINISHED.problem("", state.begun_at, revision=state.revision)
