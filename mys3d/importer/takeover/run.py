@@ -1,8 +1,8 @@
 """Takes the import of a takeover to its end, and tells the node's status about it.
 
 Invariant: the takeover is complete only after a comparison has ended, its differences were accepted, and MinIO has not
-run since the survey before the import. Each step follows from the record and the import's row, so it resumes after
-a kill.
+run since the survey before the import. A plan that deletes is confirmed only if the volume is still as in that survey.
+Each step follows from the record and the import's row, so it resumes after a kill.
 Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
 """
 
@@ -36,6 +36,7 @@ from mys3d.model.imports import Import, Options, Phase, TakeoverState, Verdict
 from mys3d.ports import Ports
 from mys3d.registry import imports
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.software import installation
 
 log = structlog.get_logger("mys3d.takeover")
 
@@ -180,6 +181,12 @@ class Takeover:
         await self._save(job=job.id)
 
     async def _confirm(self, services: Services, job: Import) -> None:
+        assert self._folder is not None
+        if job.plan.deleted_versions and not job.options.keeps_deleted and await self._was_changed_by_hand():
+            await self._save(keeps_deleted=True)
+            log.warning(str(Message("takeover.changed-by-hand", path=self._folder.parent)))
+            await self._begin(services, job)
+            return
         try:
             await services.answer(calls.ConfirmImport(job.id))
         except Rejected as refusal:
@@ -187,6 +194,14 @@ class Takeover:
                 raise
             await import_control.cancel(self._ports, job.id)
             await self._fail(Message("takeover.does-not-fit", **message_of(refusal).values))
+
+    async def _was_changed_by_hand(self) -> bool:
+        """MinIO has not run since the survey, so no client has deleted what is gone since. Raises Unavailable."""
+        assert self._folder is not None and self._record is not None
+        await installation().load("mys3d.importer.takeover.survey")
+        from mys3d.importer.takeover.survey import has_changed
+
+        return await has_changed(self._ports, self._folder.parent, self._record)
 
     async def _fail(self, why: Message) -> NoReturn:
         """The next start begins another import."""

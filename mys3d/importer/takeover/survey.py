@@ -14,16 +14,18 @@ import trio
 from blake3 import blake3
 
 from mys3d import limits
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.importer.matching import fingerprint_of
-from mys3d.importer.source import NULL, Unreadable
-from mys3d.importer.takeover.record import BucketSummary, Contents
+from mys3d.importer.source import NULL, Unreadable, Unusable
+from mys3d.importer.takeover.record import BucketSummary, Contents, Record
 from mys3d.importer.volume.activity import activity_of, is_locked
+from mys3d.importer.volume.drive import recognise
 from mys3d.importer.volume.reader import Volume
 from mys3d.importer.volume.stored import StoredKey
 from mys3d.messages import Message
 from mys3d.model.imports import Totals
 from mys3d.model.names import Instant
+from mys3d.ports import Ports
 from mys3d.registry.imported import digest
 
 _DATES: Final = frozenset({"updatedAt", "UpdateDate", "CreateDate"})  # MinIO renews them when a command is repeated
@@ -93,6 +95,15 @@ class Survey:
             unreadable_count += 1
         totals = Totals(keys_count, versions_count, bytes_count, left_out_keys=unreadable_count)
         return BucketSummary(digest(documents).hex(), objects.hexdigest(16), totals, stored_bytes, is_versioned)
+
+
+async def has_changed(ports: Ports, path: Path, record: Record) -> bool:
+    """Walk the volume, and compare it with the record. Raises Unavailable."""
+    try:
+        volume = Volume(ports.clock, await trio.to_thread.run_sync(recognise, path), ports.minio_kms_secret)
+        return bool(list(changes(record.contents, await Survey(volume, path, record.began_at).run())))
+    except Unusable as error:
+        raise Unavailable(message_of(error)) from error
 
 
 def stored_bytes_of(key: StoredKey) -> int:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -76,3 +77,26 @@ def test_a_minio_that_starts_during_the_takeover_ends_it(tmp_path: Path) -> None
         server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "it waits")
         (server.volume / ".minio.sys/tmp").mkdir()
         assert process.wait(60) == 7 and "a MinIO is running on" in server.log.read_text()
+
+
+def test_files_that_are_removed_before_a_restart_of_the_takeover_keep_their_copies(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    flip(server.volume / "plain/a/xl.meta", 40)
+    with server.started():
+        server.wait_for(lambda: "mys3d takeover accept" in server.log.read_text(), "it waits")
+    flip(server.volume / "plain/a/xl.meta", 40)
+    shutil.rmtree(server.volume / "plain/a-b")
+    with server.serving() as s3:
+        assert "a-b" in bodies_in(s3, "plain")
+    assert "no object is deleted" in server.log.read_text()
+
+
+def test_files_that_are_removed_after_an_update_was_confirmed_keep_their_copies(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving():
+        pass
+    (server.volume / "new").mkdir()
+    server.say("takeover", "update", "--yes")
+    shutil.rmtree(server.volume / "plain/a-b")
+    with server.serving() as s3:
+        assert "a-b" in bodies_in(s3, "plain")
