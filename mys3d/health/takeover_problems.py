@@ -53,6 +53,9 @@ def with_takeover(of_import: list[Problem], state: TakeoverState | None, job: Im
     if job.differences_count and not state.is_accepted:
         template = DIFFERS if state.is_complete else UNREADY
         problems.append(template.problem(state.path, job.changed_at, count=job.differences_count))
+    if state.is_complete:  # it has resumed its own rules, so these are of another import
+        paused = (each for each in of_import if each.kind is Kind.LIFECYCLE_PAUSED)
+        problems += [_without_finish(each) if state.needs_records else each for each in paused]
     return problems
 
 

@@ -28,13 +28,14 @@ from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_
 from mys3d.importer.duty import Importing
 from mys3d.importer.progress import Progress
 from mys3d.importer.takeover import record as records
-from mys3d.importer.takeover.record import Deletion, Record, Stage
+from mys3d.importer.takeover.record import Contents, Deletion, Record, Stage
 from mys3d.importer.volume.activity import activity_of
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.imports import Import, Options, Phase, TakeoverState, Verdict
+from mys3d.model.names import BucketId
 from mys3d.ports import Ports
-from mys3d.registry import imports
+from mys3d.registry import buckets, imported, imports
 from mys3d.registry.transaction import Reader
 from mys3d.runtime.software import installation
 
@@ -84,7 +85,10 @@ class Takeover:
         await self.refresh()
 
     async def _resume_lifecycle(self) -> None:
-        await import_control.resume_lifecycle(self._ports, await self._ports.registry.scan(imports.paused_ids))
+        """Rules that the import of another source has paused wait for that import."""
+        assert self._record is not None
+        paused = await self._ports.registry.scan(partial(_paused_of, contents=self._record.contents))
+        await import_control.resume_lifecycle(self._ports, paused)
 
     async def refresh(self) -> None:
         """Read the record again, which commands change too, and look at the volume. Raises Rejected, Unavailable."""
@@ -223,6 +227,12 @@ class Takeover:
         await self.refresh()
 
 
+def _paused_of(reader: Reader, contents: Contents) -> list[BucketId]:
+    """The paused buckets that the volume has, or whose objects came from there."""
+    names = {*contents.buckets, *imported.bucket_names(reader, imported.digest(contents.source))}
+    return [bucket for bucket in imports.paused_ids(reader) if buckets.bucket_name(reader, bucket) in names]
+
+
 def _are_own_changes(reader: Reader, start: int, count: int) -> bool:
     """A sentence that is not recognised counts as another kind of difference."""
     different = (each for each in imports.findings(reader, start, count) if each.verdict is Verdict.DIFFERENT)
@@ -233,14 +243,14 @@ def _state_of(folder: Path) -> TakeoverState | None:
     """Raises Rejected, Unavailable, OSError."""
     if (record := records.load(folder)) is None:
         return None
-    activity, buckets = activity_of(folder.parent).digest, record.contents.buckets
+    activity, summaries = activity_of(folder.parent).digest, record.contents.buckets
     return TakeoverState(
         path=str(folder.parent),
         is_complete=record.stage is Stage.COMPLETE,
         began_at=record.began_at,
         job=record.job,
         is_accepted=record.accepted_job == record.job != 0,
-        minio_bytes=sum(each.stored_bytes for name, each in buckets.items() if os.path.lexists(folder.parent / name)),
+        minio_bytes=sum(each.stored_bytes for name, each in summaries.items() if os.path.lexists(folder.parent / name)),
         can_go_back=bool(activity) and record.deletion is Deletion.NONE,
         has_copied_files=bool(activity) and record.deletion is not Deletion.ENDED,
         has_minio_run=activity not in ("", record.activity),

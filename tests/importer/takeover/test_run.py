@@ -100,3 +100,17 @@ def test_files_that_are_removed_after_an_update_was_confirmed_keep_their_copies(
     shutil.rmtree(server.volume / "plain/a-b")
     with server.serving() as s3:
         assert "a-b" in bodies_in(s3, "plain")
+
+
+def test_an_update_leaves_the_rules_paused_that_another_import_has_paused(tmp_path: Path) -> None:
+    server, other = Server(unpack_sample(tmp_path)), unpack_sample(tmp_path / "other")
+    shutil.rmtree(server.volume / "plain")
+    (other / ".minio.sys/format.json").write_text('{"format": "xl-single", "id": "other", "xl": {"sets": [["a"]]}}')
+    flip(other / "plain/a/xl.meta", 40)
+    with server.serving():
+        assert server.run("import", other, "--bucket", "plain", "--no-users", "--yes").returncode == 8
+    (server.volume / "new").mkdir()
+    server.say("takeover", "update", "--yes")
+    with server.serving():
+        assert json.loads(server.say("import", "status", "--json"))["paused_buckets"] == ["plain"]
+        assert "paused" in server.say("status", "--json")
