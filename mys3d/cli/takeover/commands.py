@@ -112,7 +112,10 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
     # Once the files are deleted, `import finish` may have dropped the records of what was deleted here.
     may_bring_back = record.deletion is not Deletion.NONE and not ignore
-    if not (found or ignore or record.accepted_job or record.keeps_deleted) and record.stage is Stage.COMPLETE:
+    # A deletion records the keys that it has kept, also those that were never imported.
+    has_kept_keys = record.deletion is not Deletion.NONE and contents.totals.keys > 0
+    may_lack_some = record.accepted_job or record.keeps_deleted or has_kept_keys
+    if not (found or ignore or may_lack_some) and record.stage is Stage.COMPLETE:
         echo_result(
             {"changes": [], "may_bring_back": False}, as_json, "MinIO has no changes that this node has not seen"
         )

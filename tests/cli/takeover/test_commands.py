@@ -227,3 +227,11 @@ def test_after_the_files_are_deleted_every_update_warns_of_what_comes_back(tmp_p
         "changes": [],
         "may_bring_back": True,
     }
+
+
+def test_the_objects_that_a_deletion_has_kept_stay_within_reach_of_an_update(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving():
+        shutil.copytree(server.volume / "plain/a", server.volume / "plain/restored")
+        server.say("takeover", "delete-files", "--yes")
+    assert "are copied from MinIO" in server.say("takeover", "update", "--dry-run")
