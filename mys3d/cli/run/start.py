@@ -31,7 +31,7 @@ from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.saved_text import encoding_of
-from mys3d.config.sources import MINIO_NAME, TAKEOVER_NAME
+from mys3d.config.sources import BESIDE_MINIO, MINIO_NAME, TAKEOVER_NAME
 from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists
 from mys3d.node.mirror_lists.at_once import at_once
@@ -262,6 +262,9 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
     if is_member:
         message = f"{config.data} holds no node: is its disk mounted?"
         raise Failure(message, "mount the disk and start again; a new node begins by `mys3d join -`", Exit.REFUSED)
+    if exists((inner := config.data / BESIDE_MINIO) / IDENTITY_NAME):  # a node here would hide that one from `server`
+        message = f"{config.data} is the place of the node in {inner}"
+        raise Failure(message, f"start that one: {start_command(inner)}", Exit.REFUSED)
     if exists(config.data / MINIO_NAME):
         message = f"{config.data} holds the objects of a MinIO server, which must be imported"
         raise Failure(message, _steps_from_minio(config.data), Exit.REFUSED)
