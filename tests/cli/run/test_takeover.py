@@ -1,7 +1,9 @@
 """`mys3d server` on the volume of a real MinIO: what it takes over, what it refuses, and the way back."""
 
 import json
+import os
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -9,7 +11,7 @@ import pytest
 from tests.harness.disks import LoopDisk, NotHere
 from tests.importer.volume import real
 from tests.importer.volume.sample import state_of, unpack_sample
-from tests.takeovers import Server, bodies_in, files_of_minio
+from tests.takeovers import Server, backdate, bodies_in, files_of_minio
 
 pytestmark = pytest.mark.slow
 
@@ -98,3 +100,18 @@ def test_no_cluster_begins_around_the_node_of_a_takeover(tmp_path: Path) -> None
     refused = server.run("start", "--bind", "127.0.0.1", "--port", server.port)  # the image's command, if none is given
     assert refused.returncode == 7 and f"--data {server.volume}/.mys3d" in refused.stderr
     assert not (server.volume / "identity").exists()
+
+
+def test_nothing_is_imported_while_the_clock_is_behind_minios_last_write(tmp_path: Path) -> None:
+    server, later = Server(unpack_sample(tmp_path)), time.time() + 1800
+    scratch = server.volume / ".minio.sys/tmp"
+    scratch.mkdir()
+    os.utime(scratch, (later, later))
+    assert "the clock is behind" in server.refusal()
+    assert not (server.volume / ".mys3d").exists()
+    backdate(server.volume)
+    with server.started():
+        server.wait_for((server.volume / ".mys3d/identity").exists, "the takeover has begun")
+        server.process.kill()
+    os.utime(scratch, (later, later))
+    assert "the clock is behind" in server.refusal()
