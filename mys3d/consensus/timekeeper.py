@@ -66,9 +66,11 @@ class Timekeeper:
             return reading.counted if reading.offset_ms else 0
         wall, monotonic_ms = self._began
         running_ms = int(1000 * self._clock.monotonic() - monotonic_ms)
-        was_believed = not is_gap(wall + running_ms - reading.counted)
-        is_soon = running_ms <= limits.clock_set_after_ms_max
-        return min(wall, reading.counted - running_ms) if was_believed and is_soon else 0
+        was_set_forward = reading.wall - (wall + running_ms) > limits.clock_gap_ms_max
+        if not was_set_forward or running_ms > limits.clock_set_after_ms_max:
+            return 0
+        start = reading.counted - running_ms
+        return start if is_gap(wall - start) else min(wall, start)
 
     def _counted(self) -> Instant | None:
         return None if self._origin_ms is None else Instant(int(self._origin_ms + 1000 * self._clock.monotonic()))

@@ -33,7 +33,10 @@ def advance(tx: Transaction, time: Instant, offset: Offset | None) -> tuple[NowR
         date = before.time
     early = before.early if reading.offset_ms else None
     if offset.early_since and reading.offset_ms:
-        early = min(offset.early_since, early[0] if early else reading.counted), reading.counted
+        first, last = early or (reading.counted, reading.counted)
+        if reading.offset_ms - before.offset_ms > limits.clock_gap_ms_max:  # dates may have been ahead, and still early
+            last = max(last, before.time)
+        early = min(offset.early_since, first), max(last, reading.counted)
     return _move(tx, before, replace(before, early=early), reading, date), reading
 
 
@@ -71,8 +74,9 @@ class ConfirmTime(msgspec.Struct, frozen=True, array_like=True, tag="confirm-tim
 
 def _corrected(row: NowRow, wall: Instant) -> tuple[Correction, ...]:
     """The corrections once `wall` is known to be right. None of them moves a date beyond it."""
-    step_ms = wall - row.reading.counted
-    every = [*row.corrections, *([Correction(*row.early, step_ms)] if row.early else [])]
+    every = list(row.corrections)
+    if row.early:
+        every.append(Correction(row.early[0], min(row.early[1], wall), wall - row.reading.counted))
     every = [each._replace(step_ms=min(each.step_ms, wall - each.first)) for each in every]
     every = sorted(each for each in every if each.step_ms > 0)
     if len(every) > limits.clock_corrections_max:

@@ -170,6 +170,43 @@ async def test_what_was_dated_before_the_clock_was_set_forward_has_its_whole_tim
         assert [*(each is not None for each in kept), not await site.deletes("k", stored)] == [is_kept] * 4
 
 
+@pytest.mark.parametrize(
+    ("idle_ms", "errors_ms"),
+    [(5 * HOUR, [-10 * DAY]), (0, [-10 * DAY - HOUR, -10 * DAY]), (0, [-10 * DAY, -5 * DAY])],
+    ids=["after a power cut of an idle node", "set to the date of the shutdown first", "set to a wrong date first"],
+)
+async def test_dates_from_before_the_clock_was_set_count_as_early_whatever_it_began_with(site, idle_ms, errors_ms):
+    await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=2)))
+    site.clock.advance(idle_ms)
+    await site.boot(errors_ms[0], off_ms=10 * DAY)
+    stored = {}
+    for error_ms in errors_ms:
+        await site.jump(error_ms)
+        stored[str(error_ms)] = await site.put(str(error_ms))
+    await site.jump(0)
+    await site.run(1000)
+    on_time = await site.put("on-time")
+    await site.synchronize()
+    await site.run(2 * DAY - 2000)
+    assert not any([await site.deletes(*each) for each in stored.items()])
+    await site.run(4000)
+    assert await site.deletes("on-time", on_time)
+    await site.run(5 * DAY)
+    assert all([await site.deletes(*each) for each in stored.items()])
+
+
+async def test_jumps_before_a_confirmation_do_not_delay_what_is_written_after_it(site):
+    await site.boot(off_ms=10 * DAY)
+    for error_ms in (YEAR, 2 * YEAR):
+        await site.jump(error_ms)
+        await site.put("k")
+    await site.synchronize()
+    await site.run(1000)
+    stored = await site.put("later", DAY)
+    await site.run(DAY + 1000)
+    assert await site.deletes("later", stored)
+
+
 async def test_corrections_are_bounded_and_none_gets_smaller(site):
     await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=365)))
     await site.boot(-30 * DAY - HOUR, off_ms=30 * DAY)
