@@ -244,10 +244,23 @@ def _set(tx: Transaction, at: Moment, bucket: BucketId, after: ScheduleSettings)
     taken = {period: start for period, start in before.taken.items() if after.retention.of(period)}
     schedule = SnapshotSchedule(after.retention, taken, "", 0, after.time_zone, after.locks, after.alarm_percent)
     if before.protects or schedule.protects:
+        _lock_by_dates(tx, at, bucket, before.locks, after.locks)
         _protect(tx, at, bucket, after)
     for period in (each for each in Period if 0 < after.retention.of(each) < before.retention.of(each)):
         _delete_oldest(tx, at, bucket, period, after.retention.of(period))
     return (SCHEDULE.put(bucket, schedule) if after.retention.total else SCHEDULE.drop(bucket)).apply(tx, at)
+
+
+def _lock_by_dates(tx: Transaction, at: Moment, bucket: BucketId, before: Locks, after: Locks) -> None:
+    """Give a longer lock to the snapshots that were taken while the time was unconfirmed, as if their dates are right.
+
+    A confirmation may have moved the counted time over a gap that lay before them, which makes them look older.
+    """
+    longer = {period.value: after.of(period) for period in Period if after.of(period) > before.of(period)}
+    for each in snapshots.of_bucket(tx, bucket):
+        if each.schedule in longer and each.counted_at and each.created_at <= at.counted:
+            age_ms = max(0, at.time_for(each.created_at) - each.created_at)
+            snapshot_locks.extend(tx, at, bucket, each, 1000 * longer[each.schedule] - age_ms)
 
 
 def _protect(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSettings) -> None:

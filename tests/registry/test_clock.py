@@ -207,6 +207,22 @@ async def test_jumps_before_a_confirmation_do_not_delay_what_is_written_after_it
     assert await site.deletes("later", stored)
 
 
+@pytest.mark.parametrize("error_ms", [0, -30 * DAY - HOUR], ids=["the clock is right", "the clock is behind"])
+async def test_a_new_lock_of_a_schedule_covers_the_snapshot_that_was_taken_before_a_confirmation(site, error_ms):
+    counts = SetSnapshotSchedule(site.bucket, weekly=9)
+    await site.boot(error_ms, off_ms=30 * DAY)
+    await site.registry.propose(counts)
+    await site.run(0)
+    (name,) = site.snapshots()
+    await site.synchronize()
+    await site.run(DAY)
+    await site.registry.propose(SetProtectedSchedule(counts, (None, None, 8 * DAY // 1000), alarm_percent=0))
+    await site.run(7 * DAY - 2000)
+    assert not await deletes_snapshot(site, name)
+    await site.run(4000)
+    assert await deletes_snapshot(site, name)
+
+
 async def test_corrections_are_bounded_and_none_gets_smaller(site):
     await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=365)))
     await site.boot(-30 * DAY - HOUR, off_ms=30 * DAY)
