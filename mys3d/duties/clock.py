@@ -47,6 +47,7 @@ class Timekeeping:
         self._rest_seconds = 0.0
         self._logged_offset_ms = 0
         self._keys_checked_for = 0  # the latest date for which the access keys were looked at
+        self._date = 0  # of the registry, at the last look
         self.duty: Final = Duty(ports, "clock", self.look, lambda: self._rest_seconds, slows_down=True, is_aligned=True)
 
     async def look(self) -> None:
@@ -99,7 +100,10 @@ class Timekeeping:
     async def _expire_keys(self) -> None:
         """A key that was made and expired while the clock was ahead would be valid until that date comes again."""
         registry = self._ports.registry
-        latest, after = entries.clock(registry.view()).latest, ""
+        row, after = entries.clock(registry.view()), ""
+        if row.time < self._date:  # a jump that is smaller than an earlier one leaves the latest date as it is
+            self._keys_checked_for = 0
+        latest, self._date = row.latest, row.time
         if latest in (0, self._keys_checked_for) or not registry.status().is_leader:
             return
         while page := await registry.scan(partial(queries.credentials, after=after, limit=limits.watch_page_rows)):

@@ -61,6 +61,17 @@ async def test_the_way_back_revives_no_key_or_session_that_expired_while_the_tim
     assert b"ExpiredToken" in (await session("GET", "/")).body
 
 
+async def test_a_smaller_second_jump_revives_no_key_either(site):
+    sealed, timekeeping = queries.credential(site.registry.view(), "ANN").sealed_secret, Timekeeping(site.ports)
+    for name, error_ms in (("FIRST", 3 * YEAR), ("SECOND", YEAR)):
+        site.clock.date += error_ms
+        await site.registry.propose(CreateKey(name, sealed, "a" * 64, expires_at=Instant(site.clock.now() + HOUR)))
+        await timekeeping.look()
+        site.clock.date -= error_ms
+        await timekeeping.look()
+        assert queries.credential(site.registry.view(), name).expires_at <= site.clock.now()
+
+
 @pytest.mark.parametrize(("level", "behind_ms"), [(LEVEL, 0), (4, YEAR)])
 async def test_schedules_run_by_the_clock_while_another_member_does(make_grid, monkeypatch, level, behind_ms):
     grid = await make_grid(2)
