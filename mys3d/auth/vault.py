@@ -13,6 +13,7 @@ from blake3 import blake3
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
 from mys3d.model.names import AccessKey, Instant
@@ -22,6 +23,8 @@ _CONTEXT: Final = "mys3d 2026 sealed secrets of access keys"
 _SESSIONS: Final = "mys3d 2026 tokens of temporary credentials"
 _OPENED_MAX: Final = 1024  # opened secrets kept in memory; opening one costs about 5 us
 _NEVER: Final = Instant(0)
+# A former secret that ends later than this from now got its date from a clock that was ahead.
+_FORMER_MS_MAX: Final = 1000 * limits.former_secret_seconds_max + limits.clock_gap_ms_max
 _BETWEEN: Final = "\n"  # secret, former secret, last millisecond of that one: no secret has a line end
 
 ClusterKeys = tuple[int, bytes, bytes | None]  # the arguments of `Vault.use`
@@ -79,7 +82,7 @@ class Vault:
     def accepted(self, access_key: AccessKey, sealed: bytes, now: Instant) -> tuple[str, ...]:
         """Return the secrets that are valid for an access key now, the current one first. Raises as `open`."""
         secret, *former = self._text(access_key, sealed).split(_BETWEEN)
-        return (secret, former[0]) if former and now <= int(former[1]) else (secret,)
+        return (secret, former[0]) if former and 0 <= int(former[1]) - now <= _FORMER_MS_MAX else (secret,)
 
     def _sealed(self, access_key: AccessKey, text: str, nonce: bytes) -> bytes:
         assert len(nonce) == NONCE_BYTES, f"a nonce has {NONCE_BYTES} bytes, found {len(nonce)}"

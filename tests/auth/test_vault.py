@@ -2,6 +2,7 @@
 
 import pytest
 
+from mys3d import limits
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.names import AccessKey, Instant
@@ -54,6 +55,13 @@ def test_many_opened_secrets_do_not_fill_the_memory(vault: Vault) -> None:
         key = AccessKey(f"AKIA{number}")
         assert vault.open(key, vault.seal(key, "secret", NONCE)) == "secret"
     assert len(vault._opened) <= 1024
+
+
+def test_a_former_secret_that_a_wrong_clock_has_kept_for_years_is_refused(vault: Vault) -> None:
+    until = Instant(3 * 365 * limits.day_ms)
+    sealed = vault.seal(ALICE, "new-secret", NONCE, "old-secret", until)
+    assert vault.accepted(ALICE, sealed, Instant(0)) == ("new-secret",)
+    assert len(vault.accepted(ALICE, sealed, Instant(until - 1000 * limits.former_secret_seconds_max - 2000))) == 2
 
 
 def test_a_former_secret_is_accepted_until_its_last_moment_also_when_sealed_again(vault: Vault) -> None:
