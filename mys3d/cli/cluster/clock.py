@@ -59,4 +59,7 @@ def _lines_of(state: ClockState) -> list[str]:
 def _consequence(state: ClockState) -> str:
     if state.offset_ms > 0:
         return "once it is confirmed, locks end and data expires by this clock, which cannot be undone"
-    return "once it is confirmed, new objects are dated by this clock, and join tokens end; no lock gets shorter"
+    return (
+        "once it is confirmed, new objects are dated by this clock, and join tokens end; no lock gets shorter now, but "
+        "if this clock is wrong, its correction ends their locks and expires them early"
+    )

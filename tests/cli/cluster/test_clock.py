@@ -14,6 +14,7 @@ from tests.world import DATE
     [
         (3 * DAY, ["--yes"], True, "it is 3 d ahead of the time that the cluster has counted"),
         (-3 * DAY, ["--yes"], True, "no lock gets shorter"),
+        (-3 * DAY, [], False, "its correction ends their locks and expires them early"),
         (3 * DAY, [], False, "cannot be undone"),
         (0, [], False, "the cluster believes it"),
     ],
