@@ -436,6 +436,7 @@ def _open(path: Path) -> Rdict:
     options.set_write_buffer_size(limits.index_buffer_bytes)
     options.set_max_background_jobs(2)
     options.set_keep_log_file_num(2)
+    options.set_max_log_file_size(limits.rocksdb_log_bytes_max)
     options.set_stats_dump_period_sec(0)  # each dump would wake the disk
     options.set_stats_persist_period_sec(0)
     options.set_max_open_files(256)

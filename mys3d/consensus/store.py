@@ -366,7 +366,7 @@ def _options(cache: Cache) -> Options:
     options.set_max_background_jobs(2)
     options.set_max_open_files(256)
     options.set_keep_log_file_num(2)
-    options.set_max_log_file_size(limits.MIB)
+    options.set_max_log_file_size(limits.rocksdb_log_bytes_max)
     options.set_stats_dump_period_sec(0)  # each dump would wake the disk
     options.set_stats_persist_period_sec(0)
     options.set_level_compaction_dynamic_level_bytes(True)

@@ -112,6 +112,7 @@ compaction_bytes_per_second: Final = 16 * MIB
 reclaim_seconds: Final = 5.0  # The space of deleted blobs is freed this often: one index flush each time.
 punches_waiting_max: Final = 10_000  # Dead records remembered for punching; the rest is left to compaction.
 index_buffer_bytes: Final = 4 * MIB  # Index rows in memory: lost in a crash, read again from the volumes.
+rocksdb_log_bytes_max: Final = 1 * MIB  # RocksDB begins another LOG file at this size, and keeps two.
 index_rows_max: Final = 10_000  # Rows in one batch while an index is rebuilt: bounds its memory.
 index_cache_bytes: Final = 4 * MIB  # The smallest block cache that the blob indexes of all directories share.
 # The largest reserve of free space. A directory becomes read-only below its reserve.

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from mys3d import limits
 from mys3d.blobs import index_ranges
 from mys3d.blobs.index import Index, IndexLost, Place, Position, Use, remove
 from mys3d.model.body import BlobRef
@@ -32,6 +33,18 @@ def test_a_row_is_found_as_it_was_added(index: Index) -> None:
     assert index.find(A) == PLACE
     assert index.find(B) is None
     assert (index.blobs_count, index.position, index.volumes) == (1, Position(1, 5000), {1})
+
+
+def test_the_log_of_rocksdb_does_not_grow_with_the_number_of_flushes(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(limits, "rocksdb_log_bytes_max", 50_000)
+    index = Index(tmp_path / "index", OURS)
+    for number in range(100):
+        index.add([(Digest(bytes([number]) * 32), PLACE)], Position(1, 5000 + number))
+        index.flush()
+    index.close()
+    assert sum(path.stat().st_size for path in (tmp_path / "index").glob("LOG*")) < 3 * 50_000
+    remove(tmp_path / "index")
+    assert list(tmp_path.rglob("LOG*")) == []
 
 
 def test_asking_about_absent_keys_leaks_no_memory(index: Index) -> None:
