@@ -126,6 +126,9 @@ operators: setup ## Add, move, drain and replace nodes under load
 managed-files: setup ## Play HISTORIES=1000 random histories of a managed file in memory
 	@MYS3D_CAMPAIGN_HISTORIES=$(HISTORIES) $(campaign) tests/admin/declared/test_model.py $(ARGS)
 
+year: setup ## Run a home server through 365 days of restic, snapshots, backups and repairs (root)
+	@$(campaign) tests/year $(ARGS)
+
 operator-model: setup ## Play random histories of an operator; HISTORIES=200, JOBS=4, RELEASE=0.13 judges that one (root)
 	@MYS3D_CAMPAIGN_HISTORIES=$(HISTORIES) MYS3D_CAMPAIGN_JOBS=$(JOBS) MYS3D_CAMPAIGN_RELEASE=$(RELEASE) \
 		$(campaign) tests/operator/test_histories.py $(ARGS)

@@ -4,8 +4,6 @@
 """
 
 import argparse
-import os
-import subprocess
 import sys
 from pathlib import Path
 from random import Random
@@ -13,7 +11,7 @@ from random import Random
 from tests.harness.software import RELEASES, TODAY, Release, Software
 from tests.operator.history import plan_of, play
 from tests.operator.outside import Outside
-from tests.operator.running import earlier_than
+from tests.operator.running import earlier_than, set_up_namespaces
 from tests.operator.site import Site
 from tests.operator.world import World
 
@@ -26,11 +24,7 @@ def main() -> int:
     parser.add_argument("--release", choices=[release.name for release in RELEASES], help="judge this one")
     parser.add_argument("--minio", type=Path)
     options = parser.parse_args()
-    if os.readlink("/proc/self/ns/mnt") == os.readlink(f"/proc/{os.getppid()}/ns/mnt"):
-        parser.error("this mounts file systems, so run it through `make operator-model`")
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for folder in (options.top, "/dev/shm"):  # libfaketime leaves files in the latter when a process is killed
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "system", folder], check=True)
+    set_up_namespaces(options.top, "make operator-model")
 
     def fetch(release: Release) -> Software:
         return Software(options.releases / release.name, release)

@@ -33,6 +33,21 @@ def prepare(folder: Path, judged: Release | None) -> None:
         released(release, folder / release.name)
 
 
+def in_namespaces(seconds_max: int, module: str, *arguments: object) -> list[str]:
+    """The command that runs a module in mount and network namespaces of its own."""
+    guard = ["setpriv", "--pdeathsig", "TERM", "timeout", "--verbose", str(seconds_max)]
+    return [*guard, *UNSHARE, sys.executable, "-m", module, *map(str, arguments)]
+
+
+def set_up_namespaces(top: Path, usage: str) -> None:
+    """The first step of such a module: it gets loopback, and a file system in memory at `top`."""
+    if os.readlink("/proc/self/ns/mnt") == os.readlink(f"/proc/{os.getppid()}/ns/mnt"):
+        sys.exit(f"this mounts file systems, so run it through `{usage}`")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    for folder in (top, "/dev/shm"):  # libfaketime leaves files in the latter when a process is killed
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "system", folder], check=True)
+
+
 @dataclass(frozen=True, slots=True)
 class Outcome:
     seed: int
@@ -43,9 +58,8 @@ class Outcome:
 def run_history(seed: int, releases: Path, judged: Release | None, minio: Path | None) -> Outcome:
     options = [*(["--release", judged.name] if judged else []), *(["--minio", str(minio)] if minio else [])]
     with tempfile.TemporaryDirectory(prefix="operator-") as top:
-        words = [sys.executable, "-m", "tests.operator", str(seed), top, str(releases), *options]
         done = subprocess.run(
-            ["setpriv", "--pdeathsig", "TERM", "timeout", "--verbose", str(HISTORY_SECONDS_MAX), *UNSHARE, *words],
+            in_namespaces(HISTORY_SECONDS_MAX, "tests.operator", seed, top, releases, *options),
             cwd=ROOT, env=clean_environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
         )  # fmt: skip
     return Outcome(seed, done.returncode == 0, done.stdout)

@@ -171,7 +171,7 @@ class Site:
         settings = {"HOME": str(home), "TMPDIR": str(self.top), "COLUMNS": "200"}
         settings |= {"MYS3D_ACCESS_KEY": ACCESS_KEY, "MYS3D_SECRET_KEY": SECRET_KEY}
         settings |= {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-        settings |= {"BACKUP_KEYS": f"{ACCESS_KEY}:{SECRET_KEY}", "MYS3D_GC_PERIOD_MS": "2000"}
+        settings |= {"BACKUP_KEYS": f"{ACCESS_KEY}:{SECRET_KEY}"}
         settings |= {"MYS3D_BIND": "127.0.0.1", "MYS3D_ADVERTISE": "127.0.0.1"}
         if machine.level >= 2:
             settings["MYS3D_STATE"] = str(home / "state")
@@ -180,7 +180,11 @@ class Site:
         if machine.level >= 4:
             classes = (f"{disk.path}={'ssd' if disk.is_ssd else 'hdd'}" for disk in machine.disks + machine.spares)
             settings["MYS3D_DISK_CLASSES"] = ",".join(classes)
-        return settings | shifted_clock(self.skipped_seconds + machine.error_seconds)
+        return settings | self._time_settings(machine)
+
+    def _time_settings(self, machine: Machine) -> dict[str, str]:
+        """A history is too short for the default period of garbage collection."""
+        return {"MYS3D_GC_PERIOD_MS": "2000"} | shifted_clock(self.skipped_seconds + machine.error_seconds)
 
     def _prompt(self, machine: Machine) -> str:
         shift, release = self.skipped_seconds + machine.error_seconds, machine.node.software.release
