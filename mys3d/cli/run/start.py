@@ -211,6 +211,7 @@ def join_here(
         again = f"if it was removed, or the cluster was recovered without it: mys3d join - --rejoin{option} {here}"
         hint = f"run it: {start_command(config.data)}; {again}"
         raise Failure(f"{config.data} belongs to a node already", hint, Exit.REFUSED)
+    _refuse_volume_of_takeover(config.data)
     _refuse_missing_disk(config)
     if is_rejoin and not is_witness:
         _refuse_empty_hands(config)
@@ -262,12 +263,18 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
     if is_member:
         message = f"{config.data} holds no node: is its disk mounted?"
         raise Failure(message, "mount the disk and start again; a new node begins by `mys3d join -`", Exit.REFUSED)
-    if exists((inner := config.data / BESIDE_MINIO) / IDENTITY_NAME):  # a node here would hide that one from `server`
-        message = f"{config.data} is the place of the node in {inner}"
-        raise Failure(message, f"start that one: {start_command(inner)}", Exit.REFUSED)
+    _refuse_volume_of_takeover(config.data)
     if exists(config.data / MINIO_NAME):
         message = f"{config.data} holds the objects of a MinIO server, which must be imported"
         raise Failure(message, _steps_from_minio(config.data), Exit.REFUSED)
+
+
+def _refuse_volume_of_takeover(data: Path) -> None:
+    """A new node there would hide the node of the takeover from `server`."""
+    inner = data / BESIDE_MINIO
+    if exists(inner / IDENTITY_NAME) and not exists(data / IDENTITY_NAME):
+        message = f"{data} is the place of the node in {inner}"
+        raise Failure(message, f"start that one: {start_command(inner)}", Exit.REFUSED)
 
 
 def _steps_from_minio(path: Path) -> str:

@@ -65,6 +65,15 @@ def test_a_node_does_not_join_beneath_a_missing_disk(
     assert f"nothing is mounted at {tmp_path}, where the disk for {tmp_path / 'new'} belongs" in refused.stderr
 
 
+@pytest.mark.parametrize("words", [("start",), ("join", "MYS1.x")], ids=["start", "join"])
+def test_no_node_begins_around_the_node_of_a_takeover(mys3d: Any, tmp_path: Path, words: tuple[str, ...]) -> None:
+    (inner := tmp_path / "volume/.mys3d").mkdir(parents=True)
+    (inner / "identity").touch()
+    refused = mys3d(*words, "--data", inner.parent, "--bind", "127.0.0.1", "--port", free_port_run(1))
+    assert refused.exit_code == 7 and f"mys3d start --data {inner}" in refused.stderr
+    assert list(inner.parent.iterdir()) == [inner]
+
+
 def test_a_member_is_never_the_first_of_a_cluster(mys3d: Any, tmp_path: Path) -> None:
     refused = mys3d("start", "--member", "--data", tmp_path / "new")
     assert refused.exit_code == 7

@@ -91,17 +91,6 @@ def test_a_node_that_has_vanished_is_not_replaced_by_minios_old_state_unasked(tm
     assert "were deleted after a takeover" in server.refusal()
 
 
-def test_no_cluster_begins_around_the_node_of_a_takeover(tmp_path: Path) -> None:
-    server = Server(unpack_sample(tmp_path))
-    with server.serving():
-        pass
-    for folder in (server.volume / ".minio.sys", tmp_path / "state"):  # a new container has no notes
-        shutil.rmtree(folder)
-    refused = server.run("start", "--bind", "127.0.0.1", "--port", server.port)  # the image's command, if none is given
-    assert refused.returncode == 7 and f"--data {server.volume}/.mys3d" in refused.stderr
-    assert not (server.volume / "identity").exists()
-
-
 def test_nothing_is_imported_while_the_clock_is_behind_minios_last_write(tmp_path: Path) -> None:
     server, later = Server(unpack_sample(tmp_path)), time.time() + 1800
     scratch = server.volume / ".minio.sys/tmp"
