@@ -140,6 +140,15 @@ class Copying:
             if can_come and not is_given_up(view, self._route.link.id, each):
                 raise Blocked(Message("replication.waits-for-version"))
 
+    def _check_time(self, lock: Lock) -> None:
+        """Raise Blocked if only an unconfirmed clock has ended the retention.
+
+        It cannot be sent meanwhile: a target that accepts this node's signatures takes its date for a past one too.
+        """
+        now = self._registry.time()
+        if lock.is_retained(now.trusted) and not lock.is_retained(now.wall) and not self._route.omits(Feature.LOCKS):
+            raise Blocked(Message("replication.waits-for-time"))
+
     def _check_sendable(self, version: Version, rule: ReplicationRule) -> None:
         """Raise Blocked if nothing of this version may be sent."""
         route = self._route
@@ -173,6 +182,7 @@ class Copying:
             await self._abort()
             return self._skip()
         self._check_order()
+        self._check_time(version.lock or Lock())
         await self._newer.check_upload(version)
         edits, former = self.known.edits if self.known.upload else version.edits, self.known.version
         try:
@@ -208,7 +218,7 @@ class Copying:
             failure = _incomplete(lack, Feature.TAGS)
         else:
             failure = None
-        if (lock.is_held or lock.is_retained(route.ports.clock.now())) and route.lacks(Feature.LOCKS):
+        if (lock.is_held or lock.is_retained(self._registry.time().trusted)) and route.lacks(Feature.LOCKS):
             self.known = replace(self.known, edits=replace(self.known.edits, retention=_NOT_SENT, hold=_NOT_SENT))
             failure = _incomplete(route.capabilities.lack_of(Feature.LOCKS), Feature.LOCKS)
         if failure is not None:
@@ -379,6 +389,9 @@ class Copying:
             await self._send_tags(version, query)
         if not has_locks or version.edits.retention == sent.retention:
             return
+        if not self._refused_tags:  # a job that waits runs with each pass, and must not repeat these requests
+            self.known = replace(self.known, edits=replace(version.edits, retention=sent.retention))
+        self._check_time(lock)
         if lock.mode is None and sent.retention != _NOT_SENT:
             await self._put(query, "retention", "Retention", {})
         elif lock.is_retained(route.ports.clock.now()):

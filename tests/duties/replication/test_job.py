@@ -4,7 +4,9 @@ import pytest
 
 import tests.sites
 from mys3d.auth.data_keys import add_key
+from mys3d.duties.clock import Timekeeping
 from mys3d.ports import HttpAnswer
+from tests.jumping import YEAR
 from tests.sites import ENCRYPTED, SSE, configuration, refusal, without_encryption
 
 sites = tests.sites.sites
@@ -30,6 +32,32 @@ async def test_markers_tags_locks_and_deletes_reach_the_right_version(sites, aut
     await sites.settle()
     assert b.contents() == a.contents()
     assert (await a.status(first), await b.status("/k")) == ("COMPLETED", None if is_foreign else "REPLICA")
+
+
+@both_kinds
+@pytest.mark.parametrize("is_right", [False, True], ids=["the clocks are corrected", "the time is confirmed"])
+async def test_a_retention_that_only_the_clock_has_ended_is_not_dropped(sites, autojump_clock, is_foreign, is_right):
+    a, b = await sites.pair(is_foreign=is_foreign)
+    await a.put("edited")
+    await sites.settle(1)
+    a.stop_leader()
+    await a.put("new")
+    for key in ("edited", "new"):
+        await a.retain(key, "COMPLIANCE", 2016)
+    for site in (a, b):  # a target with a right clock would refuse the signatures
+        site.ports.clock.date += YEAR
+    a.change_leader()
+    await sites.settle(1)
+    assert "not confirmed" in (await a.reasons())["new"]
+    if is_right:
+        a.ports.clock.has_time_source = True
+        await Timekeeping(a.ports).look()
+    else:
+        for site in (a, b):
+            site.ports.clock.date -= YEAR
+    await sites.settle(2)
+    assert (await a.reasons(), len(b.entries())) == ({}, 2)
+    assert is_right or b.contents() == a.contents()
 
 
 async def test_a_copy_outlives_its_version_unless_deletes_are_replicated(sites, autojump_clock):
