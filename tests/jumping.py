@@ -40,7 +40,7 @@ class Site:
 
     def __init__(self, client: Any, clock: SteppedClock) -> None:
         self.client, self.clock, self.ports = client, clock, client.services.ports
-        self.registry = self.ports.registry
+        self.registry, self.vault = self.ports.registry, client.services.vault
         self.error_ms = 0
 
     @property
@@ -75,7 +75,7 @@ class Site:
         self.clock.has_time_source = False
 
     async def work(self) -> None:
-        timekeeping = Timekeeping(self.ports)
+        timekeeping = Timekeeping(self.ports, self.vault)
         await timekeeping.look()
         await SnapshotSchedules(self.ports).take_due()
         for step in (run_due, expire, reap):

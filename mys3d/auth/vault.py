@@ -84,6 +84,11 @@ class Vault:
         secret, *former = self._text(access_key, sealed).split(_BETWEEN)
         return (secret, former[0]) if former and 0 <= int(former[1]) - now <= _FORMER_MS_MAX else (secret,)
 
+    def keeps_former_too_long(self, access_key: AccessKey, sealed: bytes, now: Instant) -> bool:
+        """True if a former secret ends later than a rotation at this time could ask for. Raises as `open`."""
+        _, *former = self._text(access_key, sealed).split(_BETWEEN)
+        return bool(former) and int(former[1]) - now > _FORMER_MS_MAX
+
     def _sealed(self, access_key: AccessKey, text: str, nonce: bytes) -> bytes:
         assert len(nonce) == NONCE_BYTES, f"a nonce has {NONCE_BYTES} bytes, found {len(nonce)}"
         return nonce + self._ciphers[0].encrypt(nonce, text.encode(), access_key.encode())

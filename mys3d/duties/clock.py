@@ -11,6 +11,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.duty import Duty
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.access import Credential
@@ -19,7 +20,7 @@ from mys3d.model.names import Instant
 from mys3d.objects.proposals import commit_time
 from mys3d.ports import Ports
 from mys3d.registry import entries, members, queries
-from mys3d.registry.commands import ChangeKey, ConfirmTime
+from mys3d.registry.commands import ChangeKey, ConfirmTime, Replacement, ReplaceSecrets
 
 log = structlog.get_logger("mys3d.duties")
 
@@ -42,8 +43,9 @@ def _is_counted(ports: Ports) -> bool:
 class Timekeeping:
     """Compares the clock of this node with the counted time, and proposes what follows from a difference."""
 
-    def __init__(self, ports: Ports) -> None:
+    def __init__(self, ports: Ports, vault: Vault) -> None:
         self._ports: Final = ports
+        self._vault: Final = vault
         self._rest_seconds = 0.0
         self._logged_offset_ms = 0
         self._keys_checked_for = 0  # the latest date for which the access keys were looked at
@@ -110,7 +112,22 @@ class Timekeeping:
             reading, after = registry.time(), page[-1].access_key
             for key in (each for each in page if _expired_in_future(each, reading.date, latest)):
                 await registry.propose(ChangeKey(key.access_key, expires_at=reading.trusted))
+            for key in page:
+                await self._drop_former_secret(key, reading.date)
         self._keys_checked_for = latest
+
+    async def _drop_former_secret(self, key: Credential, now: Instant) -> None:
+        """One that a clock ahead has kept would be accepted again in the days before its wrong end."""
+        ports, vault, name = self._ports, self._vault, key.access_key
+        try:
+            if not vault.keeps_former_too_long(name, key.sealed_secret, now):
+                return
+        except Unavailable:
+            if vault.generation != queries.key_generation(ports.registry.view()):
+                raise
+            return  # it is damaged, so no secret of this key is accepted
+        sealed = vault.seal(name, vault.open(name, key.sealed_secret), ports.entropy.token(NONCE_BYTES))
+        await ports.registry.propose(ReplaceSecrets(vault.generation, (Replacement(name, key.sealed_secret, sealed),)))
 
 
 def _expired_in_future(key: Credential, now: int, latest: int) -> bool:

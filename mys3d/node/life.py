@@ -225,7 +225,7 @@ class Node:
         self._make_collectors()
         self.membership = Membership(self.ports, self.missing, limits.leave_notice_seconds)
         self._make_transfers()
-        self.timekeeping = Timekeeping(ports)
+        self.timekeeping = Timekeeping(ports, self.keys.vault)
         self.duties, self.outward_duties = self._background(), self._outward()
         service = Service(ports, self.missing, self.scrub, self.reclaimer.answering(self._tell))
         inbound.attach(service, self.consensus, self.network.address_of)

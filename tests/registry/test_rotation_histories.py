@@ -202,7 +202,7 @@ class History:
         assert invariants.violations(self.site.registry.view()) == []
 
     async def work(self) -> None:
-        await Timekeeping(self.site.ports).look()
+        await Timekeeping(self.site.ports, self.site.vault).look()
         listing = await self.series.work()
         hours = {number: round((date - NOW) / HOUR, 2) for number, date in listing.items()}
         print(f"  at {(self.now - NOW) / HOUR:.2f} h, clock {self.site.error_ms / HOUR:+.2f} h: {hours}")
@@ -259,7 +259,7 @@ class History:
     async def switch_off(self) -> None:
         is_planned = self.dice.random() < 0.7  # Otherwise the power is cut.
         if is_planned:
-            await Timekeeping(self.site.ports).finish()
+            await Timekeeping(self.site.ports, self.site.vault).finish()
         duration = self.dice.choice([MINUTE, MINUTE, self.part(1), self.part(3), self.part(40)])
         self.site.clock.date += duration
         self.judge.steady_since = self.now

@@ -51,7 +51,7 @@ async def test_a_retention_that_only_the_clock_has_ended_is_not_dropped(sites, a
     assert "not confirmed" in (await a.reasons())["new"]
     if is_right:
         a.ports.clock.has_time_source = True
-        await Timekeeping(a.ports).look()
+        await Timekeeping(a.ports, a.client.services.vault).look()
     else:
         for site in (a, b):
             site.ports.clock.date -= YEAR
