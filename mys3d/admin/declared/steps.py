@@ -292,7 +292,8 @@ class Planner:
             after = _edit(reader, holder, after, calls.ChangeRights(attach=(plain,), buckets=buckets))
         left = filter(None, (queries.rights(reader, of_group(name)) for name in leave))
         lost = [*_texts(reader, rights, detach), *(text for each in left for text in _texts(reader, each, None))]
-        unbounded = {name.rpartition("@")[0] for name in detach} & (set(policies) - set(has))  # it has lost its bucket
+        new = set(policies) - (set(has) & set(old_policies))  # a renamed user has got them from its new entry already
+        unbounded = {name.rpartition("@")[0] for name in detach} & new  # it has lost its bucket
         if unbounded or any(map(risks.denies, lost)):
             step.risks.append((Risk.WIDEN, _named(sorted((*detach, *leave)))))
         pairs = (("policies", has, names_of(after)), ("groups", rights.groups, after.groups))

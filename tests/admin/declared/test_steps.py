@@ -152,6 +152,15 @@ async def test_a_user_that_was_renamed_by_hand_and_in_the_file_stays_enabled(nod
     assert DISABLED in (await rights.change_rights(ports, calls.ChangeRights("shop"))).policies
 
 
+async def test_a_renamed_user_asks_before_its_policy_loses_its_bucket(node: Node) -> None:
+    await revise(node, 1, bucket() | {"users": {"app": {"policies": ["read-only@new"]}}})
+    await node[0].registry.propose(RenameUser(queries.user_named(node[0].registry.view(), "app"), "shop"))
+    done = await revise(node, 2, bucket() | {"users": {"shop": {"policies": ["read-only"]}}})
+    assert done.outcome == "refused" and [line.split()[1] for line in done.unacknowledged] == ["widen"]
+    await agreed(node, 2, bucket() | {"users": {"shop": {"policies": ["read-only"]}}})
+    assert (await rights.change_rights(node[0], calls.ChangeRights("shop"))).policies == ["read-only"]
+
+
 @pytest.mark.parametrize("history", ["removed with the switch", "created again by hand", "enabled by hand"])
 async def test_a_removed_user_is_reported_for_as_long_as_it_works(node: Node, history: str) -> None:
     ports, vault = node
