@@ -25,7 +25,7 @@ from mys3d.model.names import Epoch, LogIndex, NodeId, Partition
 from mys3d.model.shards import CodingPlan, Goal, ShardPlace
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings, ReleaseLayout, RemoveMember, SealLayout, UpdateMember
-from mys3d.registry.levels import level_of
+from mys3d.registry.levels import LEVEL, level_of
 from tests.coding import directory_id, rotating
 from tests.grid import add_node, join, put_object
 
@@ -242,12 +242,13 @@ async def test_a_seal_waits_for_members_that_lag_but_not_for_ever(
 
 
 def pretend_first_release(monkeypatch: Any, node: NodeId) -> None:
-    """The level in a row cannot fall, so only the leader's decisions see this one."""
+    """The level in a row cannot fall, so only the leader's decisions and the rule for removals see this one."""
 
     def members(view: Any) -> tuple[Member, ...]:
         return tuple(msgspec.structs.replace(row, level=1) if row.id == node else row for row in queries.members(view))
 
     monkeypatch.setattr(changes, "queries", SimpleNamespace(**{**vars(queries), "members": members}))
+    monkeypatch.setattr("mys3d.registry.members.FINAL_REMOVALS", LEVEL + 1)
 
 
 @pytest.mark.parametrize("case", ["removed", "active again", "still a voter"])
