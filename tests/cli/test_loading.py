@@ -17,6 +17,7 @@ PARTS = {
     "mys3d.iam.exchange": "mys3d.iam.front",
     "mys3d.minio.exchange": "mys3d.minio.front",
     "mys3d.importer.work": "mys3d.importer.duty",
+    "mys3d.importer.takeover.survey": "mys3d.importer.takeover.run",
     "mys3d.importer.volume.highway": "mys3d.importer.volume.bitrot",
 }
 # Prints the modules after a start, then those after each part alone.
