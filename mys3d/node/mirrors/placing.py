@@ -431,7 +431,8 @@ class Placing:
     async def _unlist_exchanged(self) -> None:
         """A disk that was exchanged between two looks lacks the list, so the next failure would count as the second."""
         self._went_out &= set(self._keeper.disks)
-        if back := {path for path in self._went_out if not self._has_failed(path)}:
+        # Asking may reveal another failure, which `_on_disks_changed` adds to the set.
+        if back := {path for path in tuple(self._went_out) if not self._has_failed(path)}:
             self._went_out -= back
             await trio.to_thread.run_sync(self._keeper.renew)
 

@@ -156,6 +156,26 @@ async def test_a_disk_that_is_exchanged_between_two_looks_does_not_count_as_a_fa
         assert await box.get("after") == LARGE
 
 
+async def test_a_disk_may_fail_while_the_node_looks_at_another_failed_one(make_box, monkeypatch) -> None:
+    """Asking for the usage of the disks reveals a failure, and calls the listeners at once."""
+    box = make_box(4)
+    async with box.running(cluster={"survive": 2}) as node:
+        await until(lambda: len(node.metadata.keeper.disks) == 4 and len(current(node)) == 3)
+        blobs, usage = node.ports.blobs, type(node.ports.blobs).usage
+
+        def fail_and_measure(measured):
+            take_offline(blobs.disks, str(box.disks[2]), "it hung")
+            return usage(measured)
+
+        async with node.placing._looking:
+            take_offline(blobs.disks, str(box.disks[3]), "it was pulled")
+            blobs.usage()
+            with monkeypatch.context() as patch:
+                patch.setattr(type(blobs), "usage", fail_and_measure)
+                await node.placing._unlist_exchanged()
+            assert node.placing._went_out == set(box.places[2:])
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", [0, 1], ids=["data-directory", "other-disk"])
 async def test_a_mirror_that_was_lost_after_its_disk_was_chosen_leaves_no_keys(make_box, monkeypatch, lost: int):
