@@ -17,6 +17,7 @@ import pytest
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.cluster import Cluster, Member
 from tests.campaigns.workload import Plan, Workload
+from tests.harness.disks import allocated_bytes
 
 SECONDS = 600.0
 SETTLED = 0.3  # of the time: three minutes of ten
@@ -65,13 +66,7 @@ def target(entry: Path) -> str | None:
 
 
 def size_mib(folder: Path) -> float:
-    total = 0
-    for path in folder.rglob("*"):
-        try:
-            total += path.stat().st_blocks * 512
-        except FileNotFoundError:
-            continue  # compacted away since the folder was read
-    return total / MIB
+    return allocated_bytes(folder.rglob("*")) / MIB
 
 
 def memory(samples: list[Sample], seconds: float) -> tuple[float, float]:

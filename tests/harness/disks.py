@@ -10,7 +10,7 @@ import os
 import shutil
 import struct
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from random import Random
@@ -28,6 +28,14 @@ LINGER_SECONDS: Final = 10.0
 
 class NotHere(Exception):
     """This machine lacks a program or a privilege that the test needs. The test skips with this reason."""
+
+
+def allocated_bytes(paths: Iterable[Path]) -> int:
+    total = 0
+    for path in paths:
+        with suppress(FileNotFoundError):  # a running node has compacted it away
+            total += path.stat().st_blocks * 512
+    return total
 
 
 def make_image(image: Path, size_bytes: int, kind: str = "ext4", *options: str) -> None:

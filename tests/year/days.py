@@ -129,9 +129,11 @@ class Year:
         self._boot()
 
     def upgrade(self) -> None:
+        """0.13 commits no time while it is idle, so the morning looks like a stop, as the changelog warns."""
         self.home.halt([self.machine])
         self.machine.node.software = TODAY
         self._boot()
+        self.say("clock", "confirm", "--yes")
 
     def lose_power_for_hours(self) -> None:
         """The machine has no time source, so the operator confirms its clock."""

@@ -7,6 +7,8 @@ from pathlib import Path
 from statistics import fmean
 from typing import Final
 
+from tests.harness.disks import allocated_bytes
+
 COMPARED_DAYS: Final = 28  # two rounds of the scrub
 GROWTH_MAX: Final = 1.25
 
@@ -26,7 +28,7 @@ class Figures:
 
 
 def allocated_mb(files: Iterable[Path]) -> float:
-    return sum(path.stat().st_blocks for path in files) * 512 / 1e6
+    return allocated_bytes(files) / 1e6
 
 
 def memory_mb(pid: int) -> float:

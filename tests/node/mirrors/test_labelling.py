@@ -5,7 +5,6 @@ from pathlib import Path
 import pytest
 
 from mys3d.config import BlobsFolder
-from mys3d.disks import devices
 from mys3d.disks.backing import Backing
 from mys3d.disks.labels import DiskLabel, Drive
 from mys3d.disks.local import Host
@@ -29,8 +28,6 @@ def box(make_box, monkeypatch: pytest.MonkeyPatch) -> Box:
         file = disk / "serial"
         return DiskLabel(str(disk), (Drive("model", file.read_text() if file.exists() else "system"),))
 
-    disk_of = devices.disk_of
-    monkeypatch.setattr(devices, "disk_of", lambda path: disk_of(path) if made.root in path.parents else "system")
     monkeypatch.setattr(Host, "label_of", label_of)
     monkeypatch.setattr(Host, "backing_of", lambda *_: Backing())
     return made
