@@ -13,7 +13,7 @@ from mys3d.admin.declared.values import PUBLIC
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
 from mys3d.errors import Unavailable
-from mys3d.model.access import ReadyMade, Rights
+from mys3d.model.access import Credential, ReadyMade, Rights
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.model.snapshot_schedules import SnapshotSchedule
@@ -50,6 +50,16 @@ def differences(reader: Reader, vault: Vault, thing: Thing) -> Iterator[calls.De
             yield calls.DeclaredDifference(thing=thing.name, field=name, here=here, declared=declared)
 
 
+def present_secret(reader: Reader, vault: Vault, key: Credential) -> str | None:
+    """None: it does not open, so the key does not work. Raises Unavailable while `vault` lacks the cluster's key."""
+    try:
+        return vault.open(key.access_key, key.sealed_secret)
+    except Unavailable:
+        if vault.generation != queries.key_generation(reader):
+            raise
+        return None
+
+
 def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str, str, str]]:
     match thing:
         case Bucket():
@@ -70,7 +80,7 @@ def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str,
             assert stored_key is not None, "only what exists is compared"
             yield "user", "root" if stored_key.is_root else name_of(reader, UserId(stored_key.user)), thing.user
             if thing.secret:
-                is_same = vault.open(stored_key.access_key, stored_key.sealed_secret) == thing.secret
+                is_same = present_secret(reader, vault, stored_key) == thing.secret
                 yield "secret", "the same" if is_same else "another one", "the same"
             if thing.only or thing.buckets:
                 yield "limits", _limits_of(stored_key.policy, thing), "those of the file"

@@ -18,7 +18,7 @@ from mys3d.admin import calls
 from mys3d.admin.access.rights import NONE, edited, names_of
 from mys3d.admin.access.users import key_command, policy_of_key, user_command
 from mys3d.admin.declared import risks
-from mys3d.admin.declared.differences import differences, found
+from mys3d.admin.declared.differences import differences, found, present_secret
 from mys3d.admin.declared.memory import was_added
 from mys3d.admin.declared.needs import attachment
 from mys3d.admin.declared.risks import Risk
@@ -343,10 +343,11 @@ class Planner:
     def _change_key(self, reader: Reader, step: Step, wanted: Key, key: Credential, policy: str) -> None:
         secret, former = self.digest(wanted.name.lower(), wanted.secret), _same(step.before, key.user)
         known = () if former is None else former.secrets
-        present = self._vault.open(key.access_key, key.sealed_secret)
+        present = present_secret(reader, self._vault, key)
         if wanted.secret and present != wanted.secret:
             is_rotated_by_hand = known[:1] == (secret,)
-            step.note("secret", "another one", "that of the file", is_kept=is_rotated_by_hand)
+            here = "unreadable" if present is None else "another one"
+            step.note("secret", here, "that of the file", is_kept=is_rotated_by_hand)
             if not is_rotated_by_hand:
                 sealed = self._vault.seal(key.access_key, wanted.secret, self._ports.entropy.token(NONCE_BYTES))
                 step.changes.append(ReplaceSecrets(self._vault.generation, (Replacement(key.access_key, b"", sealed),)))
@@ -354,6 +355,8 @@ class Planner:
                 was_given = known[:1] not in ((), (self.digest(wanted.name.lower(), ""),))
                 if not was_given or secret in known or self._was_given_in_other_case(reader, wanted, secret):
                     step.risks.append((Risk.SECRET, ""))
+        elif present is None:
+            step.note("secret", "unreadable", "a generated one", is_kept=True)
         elif not wanted.secret and self.digest(wanted.name.lower(), present) in known:  # its clients still use it
             step.note("secret", "the one that was given", "a generated one", is_kept=True)
         if (policy or (former is not None and former.has_limits)) and policy != key.policy:

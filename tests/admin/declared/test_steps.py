@@ -8,11 +8,12 @@ import pytest
 
 from mys3d.admin import calls
 from mys3d.admin.access import rights, users
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
 from mys3d.policy.ready_made import DENIAL
 from mys3d.registry import queries
-from mys3d.registry.commands import RenameUser
+from mys3d.registry.commands import RenameUser, Replacement, ReplaceSecrets
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
 from tests.admin.declared.test_apply import ROOT, Dying, Node, apply
@@ -188,3 +189,34 @@ async def test_a_given_secret_that_the_file_has_dropped_is_reported_until_it_is_
         assert [each.field for each in (await revise(node, revision, generated)).differences] == ["secret"]
     await users.rotate_secrets(*node, calls.RotateSecrets(("app",)))
     assert (await revise(node, 3, generated)).differences == []
+
+
+async def make_unreadable(node: Node, name: str) -> None:
+    sealed = Vault(b"k" * 32).seal(name, "another-secret", bytes(NONCE_BYTES))
+    await node[0].registry.propose(ReplaceSecrets(node[1].generation, (Replacement(name, b"", sealed),)))
+
+
+@pytest.mark.parametrize("entry", [{"new_secret_file": "a"}, {"secret": "first-secret"}])
+async def test_an_unreadable_secret_does_not_keep_a_revision_from_revoking(node: Node, entry: Any) -> None:
+    await revise(node, 1, {"users": {"app": entry, "old": {"secret": "a-secret"}}})
+    await make_unreadable(node, "app")
+    done = await revise(node, 2, {"users": {"app": entry}})
+    assert (done.outcome, secret(node, "old")) == ("applied", None)
+    assert [(each.thing, each.field, each.here) for each in done.differences] == [("app", "secret", "unreadable")]
+    await agreed(node, 3, {"users": {"app": {"secret": "second-secret"}}})
+    assert secret(node) == "second-secret"
+
+
+async def test_an_unreadable_secret_does_not_keep_a_file_without_the_switch_from_adding(node: Node) -> None:
+    await apply(node, APP)
+    await make_unreadable(node, "app")
+    done = await apply(node, APP | bucket())
+    assert (done.added, [each.field for each in done.differences]) == (["bucket new"], ["secret"])
+
+
+async def test_a_node_without_the_present_cluster_key_takes_no_secret_for_unreadable(node: Node) -> None:
+    await apply(node, APP)
+    behind = Vault(b"k" * 32)
+    behind.generation = node[1].generation - 1
+    with pytest.raises(Unavailable):
+        await apply((node[0], behind), APP)
