@@ -22,7 +22,7 @@ from mys3d.admin.declared.differences import found
 from mys3d.admin.declared.memory import digest_of, memory_of
 from mys3d.admin.declared.needs import check_room, faults_of
 from mys3d.admin.declared.risks import Risk
-from mys3d.admin.declared.state import Key, State, Thing, User, lack_of
+from mys3d.admin.declared.state import Key, State, User, lack_of
 from mys3d.admin.declared.steps import Planner, Step, subject_of
 from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
@@ -185,20 +185,29 @@ def _try(planner: Planner, state: State, now: Instant, reader: Reader) -> tuple[
 def _left_behind(reader: Reader, planner: Planner) -> Iterator[Step]:
     """Report the users and keys that an earlier file named and this one lacks, and that work all the same.
 
-    A file without the switch has added them, or someone has enabled or created them again by hand.
+    A file without the switch has added them, or someone has enabled or created them again by hand. It remembers only
+    digests of names, and a cluster may have a million keys, so those are sought among the keys of declared users.
     """
     known = set(memory_of(reader).known)
     removed = {each.subject for each in declared.records(reader) if each.is_removed}
+    removed_keys: dict[str, list[AccessKey]] = {}  # by the user who has them now
+    for name in sorted(each.name for each in removed if each.table == "keys"):
+        if (key := queries.credential(reader, AccessKey(name))) is not None:
+            removed_keys.setdefault(key.user, []).append(key.access_key)
     for user in queries.users(reader) if known or removed else ():
-        if DISABLED in dict((queries.rights(reader, of_user(user.id)) or NONE).inline):
-            continue
-        stored = filter(None, (queries.credential(reader, name) for name in queries.access_keys(reader, user.id)))
-        things: list[Thing] = [Key(each.access_key, user.name, ()) for each in stored if not each.is_disabled]
-        for thing in (User(user.name), *things):
-            subject = subject_of(thing)
-            if subject not in planner.things and (subject in removed or digest_of(thing) in known):
-                step = Step(subject, None)
-                step.note(subject.table.removesuffix("s"), "enabled", "removed", is_kept=True)
+        entry, names = User(user.name), removed_keys.get(user.id, [])
+        subject, was_added = subject_of(entry), digest_of(entry) in known
+        if was_added or (known and (subject in planner.things or subject in removed)):
+            added = (each for each in queries.access_keys(reader, user.id) if digest_of(Key(each, "", ())) in known)
+            names = sorted({*names, *added})
+        stored = filter(None, (queries.credential(reader, name) for name in names))
+        named = [subject] if was_added or subject in removed else []
+        named += [Subject("keys", each.access_key) for each in stored if not each.is_disabled]
+        left = [each for each in named if each not in planner.things]
+        if left and DISABLED not in dict((queries.rights(reader, of_user(user.id)) or NONE).inline):
+            for each in left:
+                step = Step(each, None)
+                step.note(each.table.removesuffix("s"), "enabled", "removed", is_kept=True)
                 yield step
 
 

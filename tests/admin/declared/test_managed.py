@@ -12,7 +12,7 @@ from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.access import encryption_keys, rights
+from mys3d.admin.access import encryption_keys, rights, users
 from mys3d.admin.declared.apply import apply_state
 from mys3d.admin.declared.file import read_declared
 from mys3d.admin.declared.settings import SETTINGS as KNOWN
@@ -167,6 +167,24 @@ async def test_a_key_whose_secret_is_no_longer_given_keeps_it_and_is_reported(no
     done = await revise(node, 2, {"users": {"app": {"new_secret_file": "a"}}})
     assert [(each.thing, each.field) for each in done.differences] == [("app", "secret")]
     assert (secret(node), done.secrets) == ("first-secret", [])
+
+
+async def test_an_apply_reads_no_keys_of_users_that_no_file_has_named(node: Node, monkeypatch: Any) -> None:
+    hand = await users.add_user(node[0], "hand")
+    await users.create_key(*node, calls.CreateKey("hand", access_key="HAND"))
+    await apply(node, {"users": {"early": {"secret": "a-secret"}}})
+    await revise(node, 1, APP)
+    await revise(node, 2, {})
+    await users.create_key(*node, calls.CreateKey("early", access_key="OTHER"))
+    await users.delete_key(node[0], calls.DeleteKey("app"))
+    await users.create_key(*node, calls.CreateKey("hand", access_key="app"))
+    read: list[str] = []
+    for name in ("credential", "access_keys"):
+        query = getattr(queries, name)
+        monkeypatch.setattr(queries, name, lambda rows, name, query=query: read.append(name) or query(rows, name))
+    left = {(each.thing, each.field) for each in (await revise(node, 3, {})).differences}
+    assert left == {("early", "user"), ("early", "key"), ("app", "key")}
+    assert {hand.id, "HAND", "OTHER"}.isdisjoint(read)
 
 
 async def test_two_sites_get_the_same_users_and_other_digests(make_grid: Any, make_keychain: Any) -> None:
