@@ -18,6 +18,7 @@ from mys3d import limits
 from mys3d.admin.calls import ApplyResult, DeclaredOutcome
 from mys3d.admin.declared.apply import apply_state
 from mys3d.admin.declared.file import DeclaredFile, read_declared
+from mys3d.admin.declared.secret_files import write_secret
 from mys3d.admin.declared.state import Bucket, Key, read_state
 from mys3d.admin.transfer.targets import ensure_webhook
 from mys3d.auth.vault import Vault
@@ -26,7 +27,6 @@ from mys3d.config.record import Webhook
 from mys3d.duties.duty import own_name
 from mys3d.duties.monitoring.file_warnings import IGNORED, REFUSED
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
-from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message
 from mys3d.model.names import AccessKey
 from mys3d.model.problems import Kind, Template
@@ -171,8 +171,9 @@ async def _is_settled(webhook: Webhook, ports: Ports, vault: Vault) -> bool:
 
 async def _save(declared: DeclaredFile, key: Key, secret: str) -> None:
     if key.new_secret_file:
-        write = partial(write_aside, Path(declared.name).parent / key.new_secret_file, f"{secret}\n".encode())
-        await trio.to_thread.run_sync(write)
+        path = Path(declared.name).parent / key.new_secret_file
+        if kept := await trio.to_thread.run_sync(write_secret, path, secret):
+            log.warning("the file of a new secret had another one", file=str(path), kept_in=str(kept))
 
 
 async def _add(declared: DeclaredFile, ports: Ports, vault: Vault) -> None:

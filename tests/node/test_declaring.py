@@ -80,6 +80,14 @@ async def test_a_start_adds_what_is_missing_and_writes_new_secrets_down(
     assert secret.read_text().strip() not in str(lines)
 
 
+async def test_a_start_keeps_the_secret_of_another_site(grid: Any, written: Build, tmp_path: Path) -> None:
+    (tmp_path / "k.secret").write_text("of another site\n")
+    lines = await started(written(), grid[0].ports, grid.vault)
+    kept = tmp_path / "k.old-1.secret"
+    assert kept.read_text() == "of another site\n" != (tmp_path / "k.secret").read_text()
+    assert [line["kept_in"] for line in lines if "kept_in" in line] == [str(kept)]
+
+
 async def test_a_later_start_brings_nothing_back_and_says_how_to(grid: Any, written: Build, tmp_path: Path) -> None:
     config, ports = written(), grid[0].ports
     await started(config, ports, grid.vault)

@@ -1,10 +1,11 @@
 """`apply`: add what a file declares and the cluster lacks, or follow a managed file.
 
 Invariant: with a fault anywhere in the file nothing is changed. A new secret is shown once, or is in the file that was
-named for it before the command ends.
+named for it before the command ends, or the command fails and names its key.
 """
 
 import json
+import shlex
 from pathlib import Path
 from typing import Final
 
@@ -15,14 +16,13 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import DeclaredOutcome
 from mys3d.admin.declared.file import DeclaredFile
+from mys3d.admin.declared.secret_files import write_secret
 from mys3d.admin.declared.state import Key
 from mys3d.cli.calling import data_option
 from mys3d.cli.client import call
 from mys3d.cli.configuration import admin_access, checked_declaration, declaration_failure
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_of
-from mys3d.cli.profiles import AdminAccess
-from mys3d.filesystem.durable import write_aside
 
 _SECONDS: Final = 600.0  # the longest file needs some 6,000 commands, and a slow disk a tenth of a second for each
 
@@ -40,7 +40,7 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
     """
     declared = checked_declaration(file)
     text = text_of(declared)
-    result = _send(admin_access(data), declared, text, dry_run=dry_run)
+    result, unsaved = _save_secrets(declared, call(admin_access(data), calls.Apply(text, dry_run), _SECONDS))
     if declared.state.revision or not result.faults:  # a managed file that is refused shows what it would change
         if as_json:
             echo(json_of(result))
@@ -49,6 +49,11 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
         else:
             echo(f"{file} declares nothing")
     _check(declared, result)
+    if unsaved:
+        hint = f"print new ones: mys3d key rotate {shlex.join(unsaved)}"
+        raise Failure(
+            "the file is applied, but some new secrets were not saved", hint, details="\n".join(unsaved.values())
+        )
 
 
 def text_of(declared: DeclaredFile) -> str:
@@ -59,23 +64,23 @@ def text_of(declared: DeclaredFile) -> str:
     return text
 
 
-def _send(access: AdminAccess, declared: DeclaredFile, text: str, *, dry_run: bool) -> calls.ApplyResult:
-    result = call(access, calls.Apply(text, dry_run), _SECONDS)
-    return _save_secrets(declared, Path(declared.name).parent, result)
-
-
 def _check(declared: DeclaredFile, result: calls.ApplyResult) -> None:
     if faults := result.faults[: limits.declared_faults_max]:
         raise declaration_failure(Path(declared.name), [declared.problem_of(fault) for fault in faults])
 
 
-def _save_secrets(declared: DeclaredFile, folder: Path, result: calls.ApplyResult) -> calls.ApplyResult:
-    """Write new secrets to the files that are named for them, and keep them out of the result."""
+def _save_secrets(declared: DeclaredFile, result: calls.ApplyResult) -> tuple[calls.ApplyResult, dict[str, str]]:
+    """Write new secrets to the files that are named for them. Return the result without them, and errors by key."""
     files = {each.name: each.new_secret_file for each in declared.state.things if isinstance(each, Key)}
-    for each in result.secrets:
-        if name := files.get(each.access_key):
-            write_aside(folder / name, f"{each.secret_key}\n".encode())
-    return replace(result, secrets=[each for each in result.secrets if not files.get(each.access_key)])
+    unsaved = {}
+    for each in (each for each in result.secrets if files.get(each.access_key)):
+        path = Path(declared.name).parent / files[each.access_key]
+        try:
+            if kept := write_secret(path, each.secret_key):
+                echo(f"{path} has the new secret of {each.access_key}; what it held before is in {kept}", err=True)
+        except OSError as error:
+            unsaved[each.access_key] = f"{path}: {error.strerror or error}"
+    return replace(result, secrets=[each for each in result.secrets if not files.get(each.access_key)]), unsaved
 
 
 def lines_of(result: calls.ApplyResult, *, dry_run: bool) -> list[str]:

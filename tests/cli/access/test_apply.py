@@ -46,6 +46,27 @@ def test_a_secret_goes_into_the_file_that_is_named_for_it(mys3d: Any, answer: di
     assert (tmp_path / "k").stat().st_mode & 0o777 == 0o600
 
 
+def test_the_secret_of_another_site_is_kept(mys3d: Any, answer: dict[str, Any], tmp_path: Path) -> None:
+    (tmp_path / "declared.toml").write_text(TEXT.replace('"k"', '"k.secret"'))
+    notes = []
+    for secret in ("first", "first", "second", "third"):
+        answer["secrets"] = [{"access_key": "K", "secret_key": secret}]
+        notes.append(mys3d("apply", "declared.toml", "--json").stderr)
+    files = {each.name: each.read_text() for each in tmp_path.glob("k.*")}
+    assert files == {"k.old-1.secret": "first\n", "k.old-2.secret": "second\n", "k.secret": "third\n"}
+    assert (tmp_path / "k.old-1.secret").stat().st_mode & 0o777 == 0o600
+    assert notes[:2] == ["", ""] and "k.old-1.secret" in notes[2]
+
+
+def test_a_secret_that_cannot_be_written_costs_no_other(mys3d: Any, answer: dict[str, Any], tmp_path: Path) -> None:
+    (tmp_path / "declared.toml").write_text(TEXT + 'keys.J = { new_secret_file = "missing/j" }\nkeys.L = {}\n')
+    answer["secrets"] = [{"access_key": name, "secret_key": f"that of {name}"} for name in "JKL"]
+    result = mys3d("apply", "declared.toml")
+    assert (result.exit_code, result.stdout) == (Exit.FAILED, "secret of L: that of L\n")
+    assert (tmp_path / "k").read_text() == "that of K\n"
+    assert "mys3d key rotate J" in result.stderr and "that of J" not in result.output
+
+
 def test_a_dry_run_names_each_difference(mys3d: Any, answer: dict[str, Any]) -> None:
     answer |= {"added": ["user ann"], "differences": [DIFFERENCE]}
     assert mys3d("apply", "declared.toml", "--dry-run").stdout == (
