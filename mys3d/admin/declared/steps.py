@@ -111,7 +111,22 @@ class Planner:
             for subject in (bucket, *(replace(bucket, setting=name) for name in SETTINGS))
         ]
         others = [each for table in ("targets", "policies", "groups", "users") for each in named[table]]
-        return [*removed, *forgotten, *others, *renamed, *buckets, *named["keys"]]
+        early = dict.fromkeys(each for each in named["keys"] if self._gains_nothing(reader, each))
+        late = [each for each in named["keys"] if each not in early]
+        return [*removed, *early, *forgotten, *others, *renamed, *buckets, *late]
+
+    def _gains_nothing(self, reader: Reader, subject: Subject) -> bool:
+        """True for a working key whose limits do not widen. Its old secret must end before its user gets more."""
+        wanted, key = self.things[subject], queries.credential(reader, AccessKey(subject.name))
+        if not isinstance(wanted, Key) or key is None or key.is_disabled:
+            return False
+        try:
+            policy = policy_of_key(calls.CreateKey(wanted.user, wanted.buckets, wanted.only))
+        except Rejected:  # its step reports that
+            return False
+        record = declared.record(reader, subject)
+        sets_limits = bool(policy) or (record is not None and record.has_limits)
+        return not sets_limits or policy == key.policy or not risks.widens_key(key.policy, policy)
 
     def step(self, reader: Reader, subject: Subject) -> Step:
         step = Step(subject, declared.record(reader, subject))

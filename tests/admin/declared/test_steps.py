@@ -220,3 +220,25 @@ async def test_a_node_without_the_present_cluster_key_takes_no_secret_for_unread
     behind.generation = node[1].generation - 1
     with pytest.raises(Unavailable):
         await apply((node[0], behind), APP)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (({}, "read-only"), ({"secret": "second-secret"}, "read-write")),
+        (({}, "read-only"), ({"only": "read-only"}, "read-write")),
+        (({"only": "read-only"}, "read-write"), ({}, "read-only")),
+    ],
+)
+async def test_an_interrupted_revision_lets_no_key_do_more_than_before_or_after(
+    node: Node, before: Any, after: Any
+) -> None:
+    def content(limits: Any, policy: str) -> Any:
+        return {"users": {"app": key(**limits)["users"]["app"] | {"policies": [policy]}}}
+
+    await revise(node, 1, content(*before))
+    lines = (await revise(node, 2, content(*after), dry_run=True)).unacknowledged
+    dying: Any = Dying(node[0].registry, 2)  # after the beginning and one step
+    with pytest.raises(Unavailable):
+        await revise((replace(node[0], registry=dying), node[1]), 2, content(*after), *lines)
+    assert (await rights.change_rights(node[0], calls.ChangeRights("app"))).policies == ["read-only"]
