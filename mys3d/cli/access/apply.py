@@ -41,6 +41,9 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
     declared = checked_declaration(file)
     text = text_of(declared)
     result, unsaved = _save_secrets(declared, call(admin_access(data), calls.Apply(text, dry_run), _SECONDS))
+    if declared.state.revision and result.faults and result.outcome is DeclaredOutcome.APPLIED:  # 0.13 sends no outcome
+        message = "nothing was changed: the node runs a release before 0.14, which knows no managed file"
+        raise Failure(message, "upgrade all nodes, and apply the file again", Exit.UNREACHABLE)
     if declared.state.revision or not result.faults:  # a managed file that is refused shows what it would change
         if as_json:
             echo(json_of(result))

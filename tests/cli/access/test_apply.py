@@ -143,3 +143,13 @@ def test_the_outcome_of_a_managed_file(
     plain, as_json = mys3d("apply", "declared.toml"), mys3d("apply", "declared.toml", "--json")
     assert (plain.exit_code, plain.stdout.splitlines()[-1]) == (code, last)
     assert (as_json.exit_code, json.loads(as_json.stdout)["outcome"]) == (code, outcome)
+
+
+@pytest.mark.parametrize("form", [(), ("--json",)])
+def test_a_node_of_an_earlier_release_has_not_applied_a_managed_file(
+    mys3d: Any, answer: dict[str, Any], tmp_path: Path, form: tuple[str, ...]
+) -> None:
+    (tmp_path / "declared.toml").write_text("managed = true\nrevision = 7\n[end]\n")
+    answer["faults"] = [{"path": ["managed"], "message": 'unknown name "managed"'}]  # and it knows no outcome
+    result = mys3d("apply", "declared.toml", *form)
+    assert (result.exit_code, result.stdout) == (Exit.UNREACHABLE, "") and "upgrade" in result.stderr
