@@ -82,7 +82,8 @@ class Vault:
     def accepted(self, access_key: AccessKey, sealed: bytes, now: Instant) -> tuple[str, ...]:
         """Return the secrets that are valid for an access key now, the current one first. Raises as `open`."""
         secret, *former = self._text(access_key, sealed).split(_BETWEEN)
-        return (secret, former[0]) if former and 0 <= int(former[1]) - now <= _FORMER_MS_MAX else (secret,)
+        is_kept = former and now <= int(former[1]) and not self.keeps_former_too_long(access_key, sealed, now)
+        return (secret, former[0]) if is_kept else (secret,)
 
     def keeps_former_too_long(self, access_key: AccessKey, sealed: bytes, now: Instant) -> bool:
         """True if a former secret ends later than a rotation at this time could ask for. Raises as `open`."""
