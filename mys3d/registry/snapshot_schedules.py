@@ -206,7 +206,7 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
             schedule = replace(schedule, trouble=outcome.detail, failing_since=schedule.failing_since or time)
         else:
             if schedule.protects and isinstance(outcome, Applied):
-                _protect(tx, at, self.bucket, schedule.settings)
+                _protect(tx, at, self.bucket, schedule.settings, schedule.locks)
             _delete_oldest(tx, at, self.bucket, period, schedule.retention.of(period))
             _make_room(tx, at, self.bucket, schedule.settings)
             schedule = replace(schedule, taken=taken, trouble="", failing_since=0)
@@ -244,34 +244,31 @@ def _set(tx: Transaction, at: Moment, bucket: BucketId, after: ScheduleSettings)
     taken = {period: start for period, start in before.taken.items() if after.retention.of(period)}
     schedule = SnapshotSchedule(after.retention, taken, "", 0, after.time_zone, after.locks, after.alarm_percent)
     if before.protects or schedule.protects:
-        _lock_by_dates(tx, at, bucket, before.locks, after.locks)
-        _protect(tx, at, bucket, after)
+        _protect(tx, at, bucket, after, before.locks)
     for period in (each for each in Period if 0 < after.retention.of(each) < before.retention.of(each)):
         _delete_oldest(tx, at, bucket, period, after.retention.of(period))
     return (SCHEDULE.put(bucket, schedule) if after.retention.total else SCHEDULE.drop(bucket)).apply(tx, at)
 
 
-def _lock_by_dates(tx: Transaction, at: Moment, bucket: BucketId, before: Locks, after: Locks) -> None:
-    """Give a longer lock to the snapshots that were taken while the time was unconfirmed, as if their dates are right.
-
-    A confirmation may have moved the counted time over a gap that lay before them, which makes them look older.
-    """
-    longer = {period.value: after.of(period) for period in Period if after.of(period) > before.of(period)}
-    for each in snapshots.of_bucket(tx, bucket):
-        if each.schedule in longer and each.counted_at and each.created_at <= at.counted:
-            age_ms = max(0, at.time_for(each.created_at) - each.created_at)
-            snapshot_locks.extend(tx, at, bucket, each, 1000 * longer[each.schedule] - age_ms)
-
-
-def _protect(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSettings) -> None:
+def _protect(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSettings, before: Locks) -> None:
     """Lock each scheduled snapshot from the time at which it was taken, and watch the newest ones."""
     own = snapshots.of_bucket(tx, bucket)
     for period in (each for each in Period if settings.locks.of(each)):
         for snapshot in (each for each in own if each.schedule == period):
-            age_ms = at.counted - (snapshot.counted_at or snapshot.created_at)
+            age_ms = _age_ms(at, snapshot, is_lock_longer=settings.locks.of(period) > before.of(period))
             if age_ms >= 0 or not snapshot.locked_until:  # one that is dated in the future is locked once, from now
                 snapshot_locks.extend(tx, at, bucket, snapshot, 1000 * settings.locks.of(period) - max(0, age_ms))
     mass_changes.watch(tx, at, bucket, settings, own)
+
+
+def _age_ms(at: Moment, snapshot: Snapshot, *, is_lock_longer: bool) -> int:
+    """By the counted time. For a longer lock, one that was taken while the time was unconfirmed goes by its date.
+
+    A confirmation may have moved the counted time over a gap that lay before it, which makes it look older.
+    """
+    if is_lock_longer and snapshot.counted_at and snapshot.created_at <= at.counted:
+        return max(0, at.time_for(snapshot.created_at) - snapshot.created_at)
+    return at.counted - (snapshot.counted_at or snapshot.created_at)
 
 
 def _delete_oldest(tx: Transaction, at: Moment, bucket: BucketId, period: Period, kept_count: int) -> None:
