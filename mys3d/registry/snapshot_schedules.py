@@ -264,9 +264,10 @@ def _protect(tx: Transaction, at: Moment, bucket: BucketId, settings: ScheduleSe
 def _age_ms(at: Moment, snapshot: Snapshot, *, is_lock_longer: bool) -> int:
     """By the counted time. For a longer lock, one that was taken while the time was unconfirmed goes by its date.
 
-    A confirmation may have moved the counted time over a gap that lay before it, which makes it look older.
+    A confirmation may have moved the counted time over a gap that lay before it, which makes it look older. A date that
+    only an unconfirmed clock has reached says nothing yet. One that no time has reached was wrong, and gives the age 0.
     """
-    if is_lock_longer and snapshot.counted_at and snapshot.created_at <= at.counted:
+    if is_lock_longer and snapshot.counted_at and not at.counted < snapshot.created_at <= at.now:
         return max(0, at.time_for(snapshot.created_at) - snapshot.created_at)
     return at.counted - (snapshot.counted_at or snapshot.created_at)
 

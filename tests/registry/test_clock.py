@@ -223,6 +223,19 @@ async def test_a_new_lock_of_a_schedule_covers_the_snapshot_that_was_taken_befor
     assert await deletes_snapshot(site, name)
 
 
+async def test_a_new_lock_of_a_schedule_covers_the_snapshot_that_a_clock_ahead_took_after_a_long_stop(site):
+    counts = SetSnapshotSchedule(site.bucket, weekly=9)
+    await site.registry.propose(counts)
+    await site.boot(3 * YEAR, off_ms=30 * DAY)
+    (name,) = site.snapshots()
+    await site.synchronize()
+    await site.registry.propose(SetProtectedSchedule(counts, (None, None, 8 * DAY // 1000), alarm_percent=0))
+    await site.run(8 * DAY - 2000)
+    assert not await deletes_snapshot(site, name)
+    await site.run(4000)
+    assert await deletes_snapshot(site, name)
+
+
 async def test_corrections_are_bounded_and_none_gets_smaller(site):
     await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=365)))
     await site.boot(-30 * DAY - HOUR, off_ms=30 * DAY)
