@@ -48,6 +48,7 @@ class Timekeeping:
         self._vault: Final = vault
         self._rest_seconds = 0.0
         self._logged_offset_ms = 0
+        self._first_offset_ms = ports.registry.time().offset_ms
         self._keys_checked_for = 0  # the latest date for which the access keys were looked at
         self._date = 0  # of the registry, at the last look
         self.duty: Final = Duty(ports, "clock", self.look, lambda: self._rest_seconds, slows_down=True, is_aligned=True)
@@ -68,12 +69,17 @@ class Timekeeping:
         await self._expire_keys()
 
     async def finish(self) -> None:
-        """Commit the time before a planned stop. Otherwise the next start would count an idle period as a stop."""
+        """Commit the time before a planned stop.
+
+        Otherwise the next start would count an idle period as a stop, and not know that the clock was set forward.
+        """
         registry = self._ports.registry
         with trio.move_on_after(limits.clock_stop_seconds):
             try:
-                idle_ms = registry.time().counted - entries.clock(registry.view()).reading.counted
-                if _is_counted(self._ports) and idle_ms > limits.clock_uncommitted_ms_max:
+                reading, committed = registry.time(), entries.clock(registry.view()).reading
+                was_idle = reading.counted - committed.counted > limits.clock_uncommitted_ms_max
+                step_ms = reading.offset_ms - max(committed.offset_ms, self._first_offset_ms)
+                if _is_counted(self._ports) and (was_idle or step_ms > limits.clock_gap_ms_max):
                     await commit_time(self._ports)
             except (Unavailable, OutcomeUnknown) as error:
                 log.info("clock.not_committed", why=str(error))

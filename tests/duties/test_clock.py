@@ -11,9 +11,10 @@ from mys3d.auth.vault import Vault
 from mys3d.duties.clock import Timekeeping, schedule_time
 from mys3d.duties.duty import run_duties
 from mys3d.model.cluster_time import Reading
+from mys3d.model.locks import LockRules, Mode
 from mys3d.model.names import Instant
 from mys3d.registry import entries, members, queries
-from mys3d.registry.commands import ChangeKey, CreateKey, RotateKeys
+from mys3d.registry.commands import ChangeKey, CreateKey, LockBucket, RotateKeys
 from mys3d.registry.levels import LEVEL
 from tests.jumping import DAY, HOUR, YEAR, site  # noqa: F401 # a fixture
 from tests.operations.conftest import with_session
@@ -46,6 +47,19 @@ async def test_a_planned_stop_of_an_idle_node_leaves_no_gap(site):
     await Timekeeping(site.ports, site.vault).finish()
     site.registry.restart_clock()
     assert site.registry.time().offset_ms == 0
+
+
+async def test_a_restart_just_after_the_clock_was_set_forward_ends_no_retention(site):
+    await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=2)))
+    await site.boot(-10 * DAY, off_ms=10 * DAY)
+    timekeeping = Timekeeping(site.ports, site.vault)
+    stored = await site.put("k")
+    site.clock.date, site.error_ms = site.clock.date + 10 * DAY, 0
+    await timekeeping.look()
+    await timekeeping.finish()
+    await site.boot()
+    await site.synchronize()
+    assert not await site.deletes("k", stored)
 
 
 @pytest.mark.parametrize("act", ["push_ahead", "boot"])
