@@ -197,6 +197,8 @@ class Consensus:
         return await propose_fenced(self._propose, command)
 
     async def _propose(self, command: Command, fence: SecretFence | None) -> Applied:
+        if self.timekeeper.hides_jump(self._store.reader()):
+            await self.barrier()  # these rows may be from before the last member was upgraded
         fence = await fence_for_log(self, fence)
         self._refuse_when_damaged()
         reader = self._store.reader()

@@ -60,6 +60,10 @@ class Timekeeper:
             self._is_known_to_all = not earlier
         return reading.wall, Offset(reading.offset_ms, self._confirmations_count, self._early_since(reading))
 
+    def hides_jump(self, rows: Reader) -> bool:
+        """True if the clock is ahead, and a proposal would not say so. The registry would then believe the clock."""
+        return not self._is_known_to_all and self.read().offset_ms > 0 and self.for_proposal(rows)[1] is None
+
     def _early_since(self, reading: Reading) -> int:
         """A machine without a clock battery begins with an old date, or with that of its shutdown, until it is set."""
         if reading.offset_ms <= 0:

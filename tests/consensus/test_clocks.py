@@ -10,6 +10,7 @@ from mys3d import limits
 from mys3d.consensus.clocks import Clocks, time_of
 from mys3d.errors import Unavailable
 from mys3d.registry.commands import CancelOperation, Proposal, encode_proposal
+from mys3d.registry.entries import NowRow
 from tests.world import DATE, FakeClock
 
 HOUR_MS, YEAR_MS = 3_600_000, 365 * 86_400_000
@@ -40,6 +41,24 @@ async def test_a_leader_whose_clock_jumps_commits_nothing_and_is_replaced(cluste
     assert second.view().get(b"bucket:wrong") is None
     clock.date = DATE
     await first.propose(builders.bucket("corrected"))
+
+
+async def test_a_node_that_has_missed_the_end_of_an_upgrade_proposes_no_jump_without_its_offset(
+    cluster, builders, autojump_clock, monkeypatch
+):
+    monkeypatch.setattr("mys3d.registry.entries.clock", lambda _: NowRow(1, DATE - YEAR_MS))
+    monkeypatch.setattr(
+        "mys3d.registry.members.members",
+        lambda rows: [SimpleNamespace(id="other", level=5 if rows.get(b"bucket:upgraded") else 4)],
+    )
+    leader, _ = await three_clocks(cluster, builders)
+    late = next(each for each in cluster.nodes.values() if each is not leader)
+    cluster.kill(late.node)
+    await leader.propose(builders.bucket("upgraded"))
+    late, proposals = await cluster.start(late.node, initial=builders.nodes[:3]), []
+    late.proposer._encode = lambda proposal: proposals.append(proposal) or encode_proposal(proposal)
+    await late.propose(builders.bucket("after"))
+    assert proposals[0].offset is not None
 
 
 async def two_that_disagree(cluster, builders, *, is_follower_right):
