@@ -27,7 +27,8 @@ def advance(tx: Transaction, time: Instant, offset: Offset | None) -> tuple[NowR
         return _put(tx, before, replace(before, time=time)), None
     if offset is None or offset.confirmations_count != before.confirmations_count:  # its node had not caught up
         return before, Reading(min(time, before.time), before.counted or before.time)
-    reading = Reading(time, Instant(max(before.counted or before.time, time - offset.ms)))
+    counted = before.counted or before.time
+    reading = Reading(time, Instant(max(counted, time - offset.ms)))
     date = reading.date
     if date < before.time and not is_gap(date - before.time):  # a late proposal does not turn dates back
         date = before.time
@@ -37,7 +38,9 @@ def advance(tx: Transaction, time: Instant, offset: Offset | None) -> tuple[NowR
         if reading.offset_ms - before.offset_ms > limits.clock_gap_ms_max:  # dates may have been ahead, and still early
             last = max(last, before.time)
         early = min(offset.early_since, first), max(last, reading.counted)
-    return _move(tx, before, replace(before, early=early), reading, date), reading
+    # A correction in the future was of a wrong time if the counted time runs into it: its dates are given anew.
+    kept = tuple(each for each in before.corrections if not counted < each.first <= reading.counted)
+    return _move(tx, before, replace(before, early=early, corrections=kept), reading, date), reading
 
 
 def refusal_of_default_locks(at: Moment) -> Rejected | None:
@@ -73,8 +76,11 @@ class ConfirmTime(msgspec.Struct, frozen=True, array_like=True, tag="confirm-tim
 
 
 def _corrected(row: NowRow, wall: Instant) -> tuple[Correction, ...]:
-    """The corrections once `wall` is known to be right. None of them moves a date beyond it."""
-    every = list(row.corrections)
+    """The corrections once `wall` is known to be right. None of them moves a past date beyond it.
+
+    Those in its future stay while there is room, in case the clock was confirmed by mistake.
+    """
+    every = [each for each in row.corrections if each.first <= wall]
     if row.early:
         every.append(Correction(row.early[0], min(row.early[1], wall), wall - row.reading.counted))
     every = [each._replace(step_ms=min(each.step_ms, wall - each.first)) for each in every]
@@ -82,7 +88,7 @@ def _corrected(row: NowRow, wall: Instant) -> tuple[Correction, ...]:
     if len(every) > limits.clock_corrections_max:
         position = min(range(len(every) - 1), key=lambda each: _delay_of_merging(*every[each : each + 2]))
         every[position : position + 2] = [_merged(*every[position : position + 2])]
-    return tuple(every)
+    return (*every, *(each for each in row.corrections if each.first > wall))[: limits.clock_corrections_max]
 
 
 def _merged(one: Correction, other: Correction) -> Correction:

@@ -195,6 +195,31 @@ async def test_dates_from_before_the_clock_was_set_count_as_early_whatever_it_be
     assert all([await site.deletes(*each) for each in stored.items()])
 
 
+async def test_a_confirmed_clock_that_is_behind_shortens_no_retention_of_an_early_date(site):
+    await site.registry.propose(LockBucket(site.bucket, LockRules(Mode.COMPLIANCE, days=2)))
+    await site.boot(-10 * DAY, off_ms=10 * DAY)
+    stored = await site.put("k")
+    await site.synchronize()
+    await site.push_ahead(-YEAR)
+    await site.synchronize()
+    await site.run(2 * DAY - 2000)
+    assert not await site.deletes("k", stored)
+    await site.run(4000)
+    assert await site.deletes("k", stored)
+
+
+async def test_the_correction_of_a_wrong_time_does_not_delay_what_is_written_when_that_time_comes(site):
+    await site.boot(DAY)
+    await site.push_ahead(DAY)
+    await site.run(HOUR)
+    await site.push_ahead(3 * YEAR)
+    await site.synchronize()
+    await site.run(DAY - HOUR // 2)
+    stored = await site.put("k", DAY)
+    await site.run(DAY + 1000)
+    assert await site.deletes("k", stored)
+
+
 async def test_jumps_before_a_confirmation_do_not_delay_what_is_written_after_it(site):
     await site.boot(off_ms=10 * DAY)
     for error_ms in (YEAR, 2 * YEAR):
