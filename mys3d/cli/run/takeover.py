@@ -24,7 +24,7 @@ from mys3d.cli.run.serving import run_until_stopped
 from mys3d.cli.suggestions import data_words
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import DropLeadingSlash, MinioAccess
-from mys3d.config.sources import EMPTIED_NAME, IDENTITY_NAME, MINIO_NAME
+from mys3d.config.sources import EMPTIED_NAME, IDENTITY_NAME, MINIO_NAME, TAKEOVER_NAME
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists, sync_folder
 from mys3d.importer.source import Unreadable, Unusable
@@ -51,6 +51,12 @@ def checked(config: NodeConfig, *, until_stdin_closes: bool) -> NodeConfig:
             _refuse_clock_behind(folder.parent)
         if record is None:
             _begin(config, until_stdin_closes)
+        elif record.stage is Stage.IMPORTING and records.has_missed_deletion(folder, record):
+            message = (
+                f"the objects of {folder.parent} were deleted after a takeover, and {folder} may lack some of them"
+            )
+            hint = f"restore a later copy of that directory; to serve what it has, delete {folder / TAKEOVER_NAME}"
+            raise Failure(message, hint, Exit.REFUSED)
         elif record.stage is Stage.UPDATING and not exists(folder.parent / _FORMAT_FILE):
             hint = f"restore it, or serve without it: mys3d takeover update --ignore {data_words(folder.parent)}"
             raise Failure(f"the update needs {folder.parent / _FORMAT_FILE}, which is gone", hint, Exit.REFUSED)

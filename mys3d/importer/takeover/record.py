@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from mys3d.config.sources import TAKEOVER_NAME
+from mys3d.config.sources import EMPTIED_NAME, TAKEOVER_NAME
 from mys3d.errors import Reason, Rejected
 from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message
@@ -88,7 +88,14 @@ def load(folder: Path) -> Record | None:
         raise Rejected(Reason.INVALID_COMMAND, Message("takeover.record-damaged", path=path)) from error
     if record.format != FORMAT:
         raise Rejected(Reason.INVALID_COMMAND, Message("takeover.record-newer", path=path))
+    if record.stage is not Stage.IMPORTING and has_missed_deletion(folder, record):
+        return msgspec.structs.replace(record, deletion=Deletion.BEGUN)
     return record
+
+
+def has_missed_deletion(folder: Path, record: Record) -> bool:
+    """True if the node's directory was put back from a copy that is older than the deletion of MinIO's files."""
+    return record.deletion is Deletion.NONE and os.path.lexists(folder.parent / EMPTIED_NAME)
 
 
 def save(folder: Path, record: Record) -> None:

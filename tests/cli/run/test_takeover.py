@@ -10,7 +10,7 @@ import pytest
 
 from tests.harness.disks import LoopDisk, NotHere
 from tests.importer.volume import real
-from tests.importer.volume.sample import state_of, unpack_sample
+from tests.importer.volume.sample import flip, state_of, unpack_sample
 from tests.takeovers import Server, backdate, bodies_in, files_of_minio
 
 pytestmark = pytest.mark.slow
@@ -104,3 +104,13 @@ def test_nothing_is_imported_while_the_clock_is_behind_minios_last_write(tmp_pat
         server.process.kill()
     os.utime(scratch, (later, later))
     assert "the clock is behind" in server.refusal()
+
+
+def test_a_copy_of_the_node_from_before_the_end_of_its_takeover_is_refused_on_an_emptied_volume(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    flip(server.volume / "plain/a/xl.meta", 40)  # so that it cannot end
+    with server.started():
+        server.wait_for((server.volume / ".mys3d/identity").exists, "the takeover has begun")
+        server.process.kill()
+    (server.volume / ".mys3d-deleted-files").touch()
+    assert "restore a later copy" in server.refusal()

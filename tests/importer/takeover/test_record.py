@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d.errors import Rejected
-from mys3d.importer.takeover.record import FORMAT, Contents, Record, Stage, load, save
+from mys3d.importer.takeover.record import FORMAT, Contents, Deletion, Record, Stage, load, save
 
 RECORD = Record(FORMAT, Stage.IMPORTING, 1, "activity", Contents("id", {}, "users"))
 
@@ -27,3 +27,11 @@ def test_a_record_that_root_writes_stays_readable_for_the_node(tmp_path: Path) -
     os.chown(tmp_path, 10001, 10001)
     save(tmp_path, RECORD)
     assert (load(tmp_path), (tmp_path / "takeover.json").stat().st_uid) == (RECORD, 10001)
+
+
+def test_an_older_copy_of_the_record_learns_from_the_volume_that_files_were_deleted(tmp_path: Path) -> None:
+    (folder := tmp_path / ".mys3d").mkdir()
+    (tmp_path / ".mys3d-deleted-files").touch()
+    for stored, known in ((Deletion.NONE, Deletion.BEGUN), (Deletion.ENDED, Deletion.ENDED)):
+        save(folder, replace(RECORD, stage=Stage.COMPLETE, deletion=stored))
+        assert load(folder) == replace(RECORD, stage=Stage.COMPLETE, deletion=known)
