@@ -40,6 +40,7 @@ from mys3d.importer.takeover.survey import Survey, changes
 from mys3d.importer.volume.activity import activity_of
 from mys3d.importer.volume.drive import recognise
 from mys3d.importer.volume.reader import Volume
+from mys3d.messages import Message
 from mys3d.messages.units import counted, size
 from mys3d.model.imports import Phase, TakeoverState
 from mys3d.model.problems import Kind, Severity
@@ -110,6 +111,10 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
+    # Unless MinIO has run since the last survey, no client has deleted what is gone.
+    if not keeps_deleted and activity == record.activity and _have_objects_changed(record.contents, contents):
+        echo(f"mys3d: warning: {Message('takeover.changed-by-hand', path=config.named_data.parent)}", err=True)
+        keeps_deleted = True
     # Once the files are deleted, `import finish` may have dropped the records of what was deleted here.
     may_bring_back = record.deletion is not Deletion.NONE and not ignore
     # A deletion records the keys that it has kept, also those that were never imported.
@@ -150,6 +155,13 @@ def _survey_for_update(config: NodeConfig, record: Record, *, ignore: bool) -> t
     with suppress(Unavailable):  # the warning has said why
         return activity_of(config.named_data.parent).digest, record.contents
     return record.activity, record.contents
+
+
+def _have_objects_changed(before: Contents, now: Contents) -> bool:
+    """A bucket that is new or gone deletes nothing here."""
+    return any(
+        before.buckets[name].objects != now.buckets[name].objects for name in before.buckets.keys() & now.buckets
+    )
 
 
 def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Iterator[str]:

@@ -235,3 +235,14 @@ def test_the_objects_that_a_deletion_has_kept_stay_within_reach_of_an_update(tmp
         shutil.copytree(server.volume / "plain/a", server.volume / "plain/restored")
         server.say("takeover", "delete-files", "--yes")
     assert "are copied from MinIO" in server.say("takeover", "update", "--dry-run")
+
+
+def test_an_update_keeps_the_copies_of_files_that_were_removed_while_minio_did_not_run(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving():
+        pass
+    shutil.rmtree(server.volume / "plain/a-b")
+    updated = server.run("takeover", "update", "--yes")
+    with server.serving() as s3:
+        assert "a-b" in bodies_in(s3, "plain")
+    assert "are kept here" in updated.stdout and "although MinIO has not run" in updated.stderr
