@@ -5,7 +5,6 @@ Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
 """
 
 import os
-import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace as with_fields
@@ -24,16 +23,16 @@ from mys3d.cli.run.serving import run_until_stopped
 from mys3d.cli.suggestions import data_words
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import DropLeadingSlash, MinioAccess
-from mys3d.config.sources import EMPTIED_NAME, IDENTITY_NAME, MINIO_NAME, TAKEOVER_NAME
+from mys3d.config.sources import EMPTIED_NAME, IDENTITY_NAME, TAKEOVER_NAME
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.filesystem.durable import exists, sync_folder
 from mys3d.importer.source import Unreadable, Unusable
 from mys3d.importer.takeover import record as records
 from mys3d.importer.takeover.record import Contents, Deletion, Record, Stage
-from mys3d.importer.volume.activity import activity_of
+from mys3d.importer.volume.activity import activity_of, refuse_clock_behind
 from mys3d.importer.walk import first_of
 from mys3d.messages import Message
-from mys3d.messages.units import counted, size, span
+from mys3d.messages.units import counted, size
 from mys3d.model.names import Instant
 from mys3d.node.world import MachineClock
 
@@ -48,7 +47,7 @@ def checked(config: NodeConfig, *, until_stdin_closes: bool) -> NodeConfig:
     with volume_failures():
         record = records.load(folder) if exists(config.data / IDENTITY_NAME) else None
         if record is None or record.stage is not Stage.COMPLETE:
-            _refuse_clock_behind(folder.parent)
+            refuse_clock_behind(folder.parent, MachineClock().now())
         if record is None:
             _begin(config, until_stdin_closes)
         elif record.stage is Stage.IMPORTING and records.has_missed_deletion(folder, record):
@@ -66,16 +65,6 @@ def checked(config: NodeConfig, *, until_stdin_closes: bool) -> NodeConfig:
             else:
                 _compare(config, record, until_stdin_closes)
     return with_fields(config, has_takeover=True, cluster_defaults={**config.cluster_defaults, **_SETTINGS})
-
-
-def _refuse_clock_behind(volume: Path) -> None:
-    """An import dates no version later than now, and lifecycle rules would count from that wrong date."""
-    behind_ms = activity_of(volume).written_at - MachineClock().now()
-    if behind_ms > limits.request_skew_ms:
-        message = f"the clock is behind MinIO's last write to {volume} by {span(behind_ms / 1000)}"
-        touching = f"find {shlex.quote(str(volume / MINIO_NAME))} -maxdepth 2 -exec touch {{}} +"
-        hint = f"correct it, or objects would get too early a date. If it is right, run `{touching}`"
-        raise Failure(message, hint, Exit.REFUSED)
 
 
 def _activity(volume: Path, record: Record) -> str:
