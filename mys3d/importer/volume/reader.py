@@ -30,6 +30,7 @@ from mys3d.importer.source import (
     Unusable,
 )
 from mys3d.importer.volume import kms, settings, users
+from mys3d.importer.volume.activity import activity_in
 from mys3d.importer.volume.blocks import Blocks
 from mys3d.importer.volume.bodies import Body
 from mys3d.importer.volume.drive import Drive, is_bucket_name, recognise
@@ -106,7 +107,7 @@ class Volume:
             return settings.unknown(name, str(Message("import_volume.file-damaged", path=path, why=message_of(error))))
 
     async def iam(self, at: Instant | None = None) -> IamSetup:
-        """`at`: the time by which keys have expired. None: now."""
+        """`at`: the time by which keys have expired. None: now, and for service accounts MinIO's last write."""
         stored: dict[str, dict[str, bytes]] = {folder: {} for folder in users.FOLDERS}
         size = 0
         try:
@@ -120,7 +121,8 @@ class Volume:
                         size += len(key.key) + len(files[key.key])
                         if size > limits.minio_iam_bytes_max:
                             raise Unreadable(Message("import_volume.users-too-large", most=limits.minio_iam_bytes_max))
-            return await trio.to_thread.run_sync(users.export, stored, at or self._clock.now())
+            stopped_at = None if at else await trio.to_thread.run_sync(self._last_write)
+            return await trio.to_thread.run_sync(users.export, stored, at or self._clock.now(), stopped_at)
         except Unreadable as error:
             return IamSetup(unreadable=str(error))
 
@@ -218,6 +220,10 @@ class Volume:
     def _check_drive(self) -> None:
         with self._drive.top():
             return
+
+    def _last_write(self) -> Instant:
+        with self._drive.top() as top:
+            return activity_in(top).written_at
 
     def _check_bucket(self, name: str) -> None:
         with self._directory(_bucket_path(name)):

@@ -51,15 +51,18 @@ class _Credentials(msgspec.Struct, frozen=True, rename="camel"):
 analyse(_Credentials)
 
 
-def export(stored: Mapping[str, Mapping[str, bytes]], now: Instant) -> IamSetup:
-    """`stored`: the files of each of FOLDERS, by their path below it. Raises Unreadable."""
+def export(stored: Mapping[str, Mapping[str, bytes]], now: Instant, stopped_at: Instant | None = None) -> IamSetup:
+    """`stored`: the files of each of FOLDERS, by their path below it. Raises Unreadable.
+
+    A service account that was valid at `stopped_at` comes with its expiry, so a clock that is ahead loses none.
+    """
     exported: dict[str, dict[str, object]] = {file: {} for _, file in FOLDERS.values()}
     exported["policies.json"] = {name: _built_in(ready_made.ACTIONS[name]) for name in _BUILT_IN}
     for folder, (ending, file) in FOLDERS.items():
-        entries = exported[file]
+        entries, at = exported[file], min(now, stopped_at or now) if folder == "service-accounts" else now
         for path, data in stored[folder].items():
             name = path.removesuffix(ending)
-            if name != path and (entry := _entry(folder, name, data, now, f"config/iam/{folder}/{path}")) is not None:
+            if name != path and (entry := _entry(folder, name, data, at, f"config/iam/{folder}/{path}")) is not None:
                 entries[name] = entry
     return IamSetup({file: json.dumps(entries, sort_keys=True).encode() for file, entries in exported.items()})
 

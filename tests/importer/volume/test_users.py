@@ -1,6 +1,7 @@
 """Stored users become the files of MinIO's own export."""
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -38,6 +39,20 @@ def test_an_expired_account_is_left_out() -> None:
     stored = b'{"credentials":{"secretKey":"s","sessionToken":"a.e30.c","expiration":"%s-01-01T00:00:00.123456789Z"}}'
     assert _exported("service-accounts", "app/identity.json", stored % b"2020") is None
     assert _exported("service-accounts", "app/identity.json", stored % b"2099") is not None
+
+
+async def test_a_clock_that_is_ahead_drops_no_account_that_minio_still_had(tmp_path: Path) -> None:
+    system = tmp_path / ".minio.sys"
+    stored = b'{"credentials":{"secretKey":"s","sessionToken":"a.e30.c","expiration":"%d-01-01T00:00:00Z"}}'
+    for name, year in (("service-accounts/ended", 2001), ("service-accounts/valid", 2003), ("users/user", 2003)):
+        (folder := system / "config/iam" / name).mkdir(parents=True)
+        (folder / "identity.json").write_bytes(stored % year)
+    (system / "format.json").write_text('{"format": "fs"}')
+    (system / "tmp").mkdir()
+    os.utime(system / "tmp", (1_020_000_000, 1_020_000_000))  # in 2002
+    files = (await opened(tmp_path).iam()).files
+    assert list(json.loads(files["svcaccts.json"])) == ["valid"]
+    assert json.loads(files["users.json"]) == {}, "a user would lose its expiry"
 
 
 @pytest.mark.parametrize(
