@@ -175,6 +175,7 @@ def _effects(unreadable_count: int, *, ignore: bool, keeps_deleted: bool) -> Ite
         yield "objects that MinIO no longer has ARE DELETED HERE, unless they were changed here (see --keep-deleted)"
     if unreadable_count:
         yield f"{counted(unreadable_count, 'object')} cannot be read there"
+    yield "any other import that has not ended is cancelled: repeat it afterwards"
     yield "the node serves only after you have accepted what else differs, such as a deleted bucket, which stays here"
 
 

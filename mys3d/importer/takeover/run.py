@@ -176,6 +176,8 @@ class Takeover:
             raise Unavailable(Message("imports.still-forgetting"))
         if former is not None and not former.phase.has_ended:
             await import_control.cancel(ports, former.id)
+            if former.options.address != options.address:
+                log.warning(str(Message("takeover.import-cancelled", address=former.options.address)))
         async with self._importing.turn:
             job = await import_control.begin(ports, services.vault, options, None)
             if former is None and record.stage is Stage.IMPORTING:

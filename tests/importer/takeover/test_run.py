@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from mys3d.admin import calls
+from mys3d.cli.client import call
 from tests.importer.volume.sample import flip, unpack_sample
 from tests.takeovers import Server, bodies_in
 
@@ -114,3 +116,14 @@ def test_an_update_leaves_the_rules_paused_that_another_import_has_paused(tmp_pa
     with server.serving():
         assert json.loads(server.say("import", "status", "--json"))["paused_buckets"] == ["plain"]
         assert "paused" in server.say("status", "--json")
+
+
+def test_an_update_says_that_it_cancels_another_import(tmp_path: Path) -> None:
+    server, other = Server(unpack_sample(tmp_path)), unpack_sample(tmp_path / "other")
+    with server.serving():
+        call(server.volume / ".mys3d", calls.BeginImport(path=str(other)))
+    (server.volume / "new").mkdir()
+    plan = server.say("takeover", "update", "--yes")
+    with server.serving():
+        assert f"the import from {other} had not ended, and was cancelled" in server.log.read_text()
+    assert "is cancelled" in plan
