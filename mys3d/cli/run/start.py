@@ -107,11 +107,19 @@ def run_here(
     _refuse_node_of_service(config)
     _refuse_beginning(config, is_member, is_new)
     _refuse_ports(config)
+    _warn_of_hidden_takeover(config.data)
     if config.has_takeover or _has_record_of_takeover(config):
         from mys3d.cli.run.takeover import checked
 
         config = checked(config, until_stdin_closes=until_stdin_closes)
     _serve(config, None, until_stdin_closes, words)
+
+
+def _warn_of_hidden_takeover(data: Path) -> None:
+    """Release 0.13 begins a cluster around the node of a takeover once .minio.sys is gone. Both may have objects."""
+    if os.path.exists((inner := data / BESIDE_MINIO) / TAKEOVER_NAME):
+        hidden = f"the objects that were taken over from MinIO belong to another node, in {inner}"
+        echo(f"mys3d: warning: {hidden}. To serve them, run `{start_command(inner)}` instead", err=True)
 
 
 def _has_record_of_takeover(config: NodeConfig) -> bool:

@@ -114,3 +114,13 @@ def test_a_copy_of_the_node_from_before_the_end_of_its_takeover_is_refused_on_an
         server.process.kill()
     (server.volume / ".mys3d-deleted-files").touch()
     assert "restore a later copy" in server.refusal()
+
+
+def test_a_node_that_an_older_release_began_around_a_takeover_names_the_one_that_it_hides(tmp_path: Path) -> None:
+    server = Server(tmp_path / "data")
+    with server.serving():
+        pass
+    (inner := server.volume / ".mys3d").mkdir()
+    (inner / "takeover.json").touch()
+    with server.serving():
+        assert f"mys3d start --data {inner}" in server.log.read_text()
