@@ -22,18 +22,21 @@ def judge(year: Year) -> None:
 
 
 def _judge_snapshots(year: Year, dates: list[str]) -> None:
-    """Each has the repository as it was on the evening before."""
+    """Each has the repository as it was on the evening before.
+
+    The lock of the oldest ends within moments of the newest snapshot, so it may have kept that one for another day.
+    """
     (listing,) = json.loads(year.say("snapshot", "list", REPOSITORY, "--json"))
     newest = []
     for snapshot in listing["snapshots"]:
         with Restic(year.program, year.home, year.machine, snapshot["read_as"], (ACCESS_KEY, SECRET_KEY)) as restic:
             newest.append(restic.verify(year.documents, restores_all=False)[-1])
-    assert sorted(set(newest)) == dates[-SNAPSHOTS_COUNT:], newest
-    oldest = min(listing["snapshots"], key=lambda each: each["created_at"])["name"]
+    assert sorted(set(newest)) in (dates[-SNAPSHOTS_COUNT:], dates[-SNAPSHOTS_COUNT - 1 :]), newest
+    oldest = sorted(listing["snapshots"], key=lambda each: each["created_at"])[-SNAPSHOTS_COUNT:][0]["name"]
     code, output = year.home.ask(year.machine, "snapshot", "delete", REPOSITORY, oldest, "--yes")
     assert code != 0
     assert "is locked until" in output
-    year.home.note(f"# the {len(newest)} locked snapshots are restored")
+    year.home.note(f"# the {len(newest)} snapshots are restored")
 
 
 def _judge_logs(year: Year) -> None:
