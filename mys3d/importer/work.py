@@ -20,7 +20,6 @@ from mys3d.importer.progress import Progress, shortened
 from mys3d.importer.setup import Setup
 from mys3d.importer.source import OpenSource, Source, Unusable
 from mys3d.importer.transfer import Transfers
-from mys3d.importer.volume.activity import refuse_clock_behind
 from mys3d.importer.volume.reader import open_volume
 from mys3d.importer.walk import first_of
 from mys3d.messages import Message
@@ -40,10 +39,7 @@ async def open_source(ports: Ports, options: Options, address: Address, credenti
     if options.node:
         if may_delete and await trio.to_thread.run_sync(os.path.lexists, Path(options.address, EMPTIED_NAME)):
             raise Unusable(Message("takeover.files-deleted", path=options.address))
-        volume = await open_volume(ports, Path(options.address))
-        if not options.only_compares:
-            await trio.to_thread.run_sync(refuse_clock_behind, Path(options.address), ports.clock.now())
-        return volume
+        return await open_volume(ports, Path(options.address))
     store = await open_store(ports, address, credentials)
     if may_delete:
         await _refuse_emptied(ports, store.identity)

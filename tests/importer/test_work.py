@@ -1,22 +1,15 @@
 """What is saved while an import runs, and what ends it."""
 
-import os
-
 import pytest
 import trio
-from msgspec.structs import replace
 
 import tests.importing
 from mys3d import limits
 from mys3d.admin.transfer import import_control
 from mys3d.errors import Unavailable
 from mys3d.importer import transfer
-from mys3d.importer.source import Unusable
-from mys3d.importer.work import open_source
-from mys3d.model.imports import Options, Phase
+from mys3d.model.imports import Phase
 from mys3d.registry import buckets
-from mys3d.remote.address import Address, Credentials
-from tests.importer.volume.sample import unpack_sample
 
 move = tests.importing.move
 pytestmark = pytest.mark.slow
@@ -54,15 +47,3 @@ async def test_cancel_ends_a_copy_that_hangs_and_leaves_no_upload(move, autojump
     await import_control.confirm(move.ports, (await move.plan()).id)
     await move.importing.look()
     assert (move.job.phase, buckets.has_uploads(move.view, move.bucket.id)) == (Phase.CANCELLED, False)
-
-
-async def test_a_volume_is_not_imported_while_the_clock_is_behind_minios_last_write(move, tmp_path):
-    volume, later = unpack_sample(tmp_path), move.ports.clock.now() / 1000 + 1800
-    (scratch := volume / ".minio.sys/tmp").mkdir()
-    os.utime(scratch, (later, later))
-    options, unused = Options(str(volume), move.ports.node), (Address(""), Credentials("", ""))
-    with pytest.raises(Unusable, match="the clock is behind"):
-        await open_source(move.ports, options, *unused)
-    await open_source(move.ports, replace(options, only_compares=True), *unused)
-    os.utime(scratch, (later - 1500, later - 1500))
-    await open_source(move.ports, options, *unused)

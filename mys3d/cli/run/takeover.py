@@ -29,7 +29,7 @@ from mys3d.filesystem.durable import exists, sync_folder
 from mys3d.importer.source import Unreadable, Unusable
 from mys3d.importer.takeover import record as records
 from mys3d.importer.takeover.record import Contents, Deletion, Record, Stage
-from mys3d.importer.volume.activity import activity_of, refuse_clock_behind
+from mys3d.importer.volume.activity import activity_of, clock_warning
 from mys3d.importer.walk import first_of
 from mys3d.messages import Message
 from mys3d.messages.units import counted, size
@@ -46,8 +46,9 @@ def checked(config: NodeConfig, *, until_stdin_closes: bool) -> NodeConfig:
     folder = config.named_data
     with volume_failures():
         record = records.load(folder) if exists(config.data / IDENTITY_NAME) else None
-        if record is None or record.stage is not Stage.COMPLETE:
-            refuse_clock_behind(folder.parent, MachineClock().now())
+        will_import = record is None or record.stage is not Stage.COMPLETE
+        if will_import and (warning := clock_warning(folder.parent, MachineClock().now())) is not None:
+            raise Failure(warning, code=Exit.REFUSED)
         if record is None:
             _begin(config, until_stdin_closes)
         elif record.stage is Stage.IMPORTING and records.has_missed_deletion(folder, record):

@@ -13,7 +13,7 @@ from blake3 import blake3
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.importer.source import Unreadable, Unusable
+from mys3d.importer.source import Unreadable
 from mys3d.importer.volume.files import SYSTEM, Directory, Names, failure
 from mys3d.messages import Message
 from mys3d.model.names import Instant
@@ -38,12 +38,12 @@ def activity_of(path: Path) -> Activity:
         raise Unavailable(*error.args) from error
 
 
-def refuse_clock_behind(path: Path, now: Instant) -> None:
-    """An import dates no version later than now, and lifecycle rules count from there. Raises Unusable, Unavailable."""
+def clock_warning(path: Path, now: Instant) -> Message | None:
+    """An import dates no version later than now, and lifecycle rules count from there. Raises Unavailable."""
     behind_ms = activity_of(path).written_at - now
-    if behind_ms > limits.request_skew_ms:
-        system = path / SYSTEM.decode()
-        raise Unusable(Message("import_volume.clock-behind", path=path, seconds=behind_ms // 1000, system=system))
+    if behind_ms <= limits.request_skew_ms:
+        return None
+    return Message("import_volume.clock-behind", path=path, seconds=behind_ms // 1000, system=path / SYSTEM.decode())
 
 
 def activity_in(top: Directory) -> Activity:

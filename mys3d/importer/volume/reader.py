@@ -30,7 +30,7 @@ from mys3d.importer.source import (
     Unusable,
 )
 from mys3d.importer.volume import kms, settings, users
-from mys3d.importer.volume.activity import activity_in
+from mys3d.importer.volume.activity import activity_in, clock_warning
 from mys3d.importer.volume.blocks import Blocks
 from mys3d.importer.volume.bodies import Body
 from mys3d.importer.volume.drive import Drive, is_bucket_name, recognise
@@ -78,10 +78,13 @@ class Volume:
         return Identified(self.identity)
 
     async def notes(self) -> list[str]:
+        now = self._clock.now()
         try:
-            return await trio.to_thread.run_sync(self._drive.notes, self._clock.now())
+            notes = await trio.to_thread.run_sync(self._drive.notes, now)
         except Unreadable as error:
-            return [str(Message("import_volume.uploads-unknown", why=message_of(error)))]
+            notes = [str(Message("import_volume.uploads-unknown", why=message_of(error)))]
+        warning = await trio.to_thread.run_sync(clock_warning, self._drive.path, now)
+        return notes if warning is None else [str(warning), *notes]
 
     async def comparison_notes(self) -> list[str]:
         return []

@@ -25,6 +25,17 @@ async def test_it_reports_what_minio_answered_and_changes_nothing(volume: Path, 
     assert state_of(volume) == before
 
 
+@pytest.mark.parametrize(("behind_seconds", "warns"), [(1800, True), (300, False)])
+async def test_the_plan_warns_of_a_clock_behind_minios_last_write(volume, make_grid, behind_seconds, warns) -> None:
+    ports = (await make_grid(1))[0].ports
+    (volume / ".minio.sys/tmp").mkdir()
+    later = ports.clock.now() / 1000 + behind_seconds
+    for path in (volume / ".minio.sys").rglob("*"):
+        os.utime(path, (later, later))
+    notes = await (await open_volume(ports, volume)).notes()
+    assert any("the clock is behind" in each for each in notes) == warns
+
+
 async def test_a_listed_small_object_is_not_read_again(volume: Path) -> None:
     source = opened(volume)
     (version,) = (await listed(source, "plain"))["a"].versions
