@@ -100,6 +100,7 @@ class MissingCopies:
         ports.registry.on_replaced(self.request_rescan)
         ports.blobs.subscribe_losses(self.request_rescan)
         ports.disks.subscribe_damage(self._note)
+        ports.disks.subscribe(lambda: self.retry_now(self._unfound))  # a disk that is back may have brought them
 
     @property
     def blobs_missing(self) -> int:
