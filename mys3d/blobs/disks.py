@@ -194,6 +194,10 @@ class StoreDisks:
                 directories.drop(folder)
                 log.info("blobs.removed", folder=str(folder))
 
+    def room_if_kept(self, path: str) -> int:
+        directory = _serving_at(self._directories, Path(path))
+        return 0 if directory is None else directory.room_bytes()
+
     async def cancel_removal(self, path: str) -> None:
         async with self._directories.changing:
             folder = _named(self._directories, path)

@@ -95,6 +95,10 @@ class Disks(Protocol):
         """Begin to empty a directory: it `is_leaving` until `finish_removal`. A failed one is forgotten at once."""
         ...
 
+    def room_if_kept(self, path: str) -> int:
+        """The bytes that a directory would take if its removal were cancelled. While it leaves, it reports none."""
+        ...
+
     async def cancel_removal(self, path: str) -> None: ...
 
     async def finish_removal(self, path: str) -> bool:
@@ -203,6 +207,9 @@ class NoDisks:
 
     async def remove(self, path: str) -> None:
         _refuse()
+
+    def room_if_kept(self, path: str) -> int:
+        return 0
 
     async def cancel_removal(self, path: str) -> None:
         _refuse()

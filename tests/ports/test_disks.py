@@ -11,6 +11,7 @@ async def test_without_directories_changes_are_refused_and_nothing_is_misplaced(
     disks = NoDisks()
     disks.want(2, 2)
     assert (disks.copies_count, await disks.compare([Partition(0)], lambda _: True)) == (2, [])
+    assert disks.room_if_kept("/d1") == 0
     for change in (disks.inspect, disks.add, disks.remove, disks.cancel_removal):
         with pytest.raises(Rejected, match="no directories"):
             await change("/d1")

@@ -210,7 +210,8 @@ async def _addition(ports: Ports, reports: Reports, path: str, insists: bool) ->
     if known is not None and not known.is_leaving:
         raise _unfit(Message("disks.already-added", path=known.path))
     if known is not None:
-        staying = replace(known, is_leaving=False)
+        room_bytes = ports.disks.room_if_kept(known.path)
+        staying = replace(known, is_leaving=False, is_writable=room_bytes > 0, room_bytes=room_bytes)
         note = Message("disks.removal-cancelled", path=known.path)
         return _Addition(partial(ports.disks.cancel_removal, known.path), staying, [note])
     with _driver_refusals():

@@ -178,6 +178,14 @@ async def test_a_removal_is_taken_back_by_adding_the_disk(operating):
         assert not any(each.is_leaving for each in disks.blobs.usage().directories) and operator.capacity() == 3
 
 
+async def test_the_plan_that_cancels_a_removal_counts_the_room_of_the_disk(operating):
+    async with operating("abc", 1) as (operator, disks):
+        operator.mirrors.append(Mirror(f"{disks.folder('c')}/mirror", ("c",), True))
+        removal = await operator(calls.RemoveDisk(disks.path("c"), dry_run=False))
+        plan = await operator(calls.AddDisks((disks.path("c"),)))
+        assert plan.usable_after_bytes == pytest.approx(removal.usable_before_bytes, rel=0.01)
+
+
 async def test_a_data_directory_without_blobs_is_removed_and_replaced(operating, monkeypatch):
     async with operating("ab", 1) as (operator, disks):
         operator.mirrors += [Mirror("/data", ("z",), True), Mirror(f"{disks.folder('a')}/mirror", ("a",), True)]
