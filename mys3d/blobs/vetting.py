@@ -140,6 +140,8 @@ def _directory_in(directories: BlobDirectories, folder: Path, replaced: Path | N
     if is_open:
         raise _refusal(Message("disks.duplicate", path=folder, other=str(home)))
     if home not in (None, replaced):
+        if folder == replaced:  # `disk replace` cannot give it a path that another directory has
+            raise _refusal(Message("disks.at-other-mount-point", path=folder, other=str(home)))
         remedy = Remedy("disk-replace", {"path": str(home), "new_path": str(folder)})
         raise _refusal(Message("disks.moved", path=folder, other=str(home)).with_remedy(remedy))
     return found

@@ -125,3 +125,16 @@ async def test_no_one_is_told_to_empty_a_disk_with_shards_of_another_node(machin
     async with machine.started("ab", other_node_at=lambda _: "n9") as blobs:
         with pytest.raises(Rejected, match=r"may hold shards of the node n9 .* only when"):
             await blobs.disks.inspect(machine.path("c"), None)
+
+
+async def test_disks_that_were_swapped_while_the_node_ran_get_advice_that_works(machine: Machine) -> None:
+    one, other, aside = (machine.folder(name).parent for name in "bcz")
+    async with machine.started("abc") as blobs:
+        for old, new in ((one, aside), (other, one), (aside, other)):
+            old.rename(new)
+        await blobs.disks.check()
+        with pytest.raises(Rejected, match="restart the node") as raised:
+            await blobs.disks.replace(str(one), str(one))
+        assert "disk replace" not in raised.value.detail
+    async with machine.started("abc"):
+        assert machine.states() == {"a": "", "b": "", "c": ""}
