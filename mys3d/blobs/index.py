@@ -18,7 +18,7 @@ from rocksdict import BlockBasedOptions, Cache, Options, Rdict, ReadOptions, Wri
 
 from mys3d import limits
 from mys3d.blobs.key_filter import KeyFilter
-from mys3d.blobs.record import Key, is_shard, record_bytes
+from mys3d.blobs.record import RECORDS_START, Key, is_shard, record_bytes
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import exists
 from mys3d.filesystem.own_files import ROCKSDB_FILES, remove_own
@@ -36,6 +36,7 @@ AFTER_RECORDS: Final = b"d"  # the first key after both kinds
 _SHARDS: Final = b"t"  # the totals of shards; absent if there never was one
 STATE: Final = b"s"  # the one row about the index itself
 _VOLUME: Final = b"v"  # one row for each volume that was indexed, until its file is removed
+_END: Final = b"w"  # where a sealed volume ends; absent if 0.13 has sealed it
 PLACE: Final = struct.Struct("<IQIBQ")  # volume, offset, length, flags, touch
 FLAGS_AT: Final = struct.calcsize("<IQI")
 POSITION: Final = struct.Struct("<I16sIQQ")  # format, directory, volume, offset, blobs count
@@ -135,6 +136,12 @@ class Index:
     def use_of(self, volume: int) -> Use:
         return self._uses.get(volume, _UNUSED)
 
+    def size_min(self, volume: int) -> int:
+        """The size below which the file of a sealed volume has lost records."""
+        with translated(self._path, self.on_lost):
+            row = self._get(_END + volume.to_bytes(4, "big"))
+        return RECORDS_START + self.use_of(volume).held_bytes if row is None else int.from_bytes(row, "little")
+
     def find(self, key: Key) -> Place | None:
         """Return the place of a held blob. None: it is not held, or quarantined."""
         place = self._row(key)
@@ -226,6 +233,7 @@ class Index:
             batch = WriteBatch(raw_mode=True)
             for volume in volumes:
                 batch.delete(_VOLUME + volume.to_bytes(4, "big"))
+                batch.delete(_END + volume.to_bytes(4, "big"))
             with translated(self._path, self.on_lost):
                 self._rows.write(batch, self._unlogged)
             for volume in volumes:
@@ -299,6 +307,8 @@ class Index:
         batch = change.batch()
         state = POSITION.pack(FORMAT, self._directory_id, position.volume, position.offset, change.blobs_count)
         batch.put(STATE, state)
+        if 0 < self.position.volume < position.volume:
+            batch.put(_END + self.position.volume.to_bytes(4, "big"), self.position.offset.to_bytes(8, "little"))
         if change.shards is not self.shards:
             batch.put(_SHARDS, _TOTALS.pack(*change.shards))
         with self._filtering(change), translated(self._path, self.on_lost):

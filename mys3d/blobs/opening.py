@@ -59,11 +59,12 @@ def open_index(folder: Path, identity: Identity, volumes: Shelf) -> Index:
     path = folder / INDEX
     try:
         index = Index(path, identity.directory_id)
-        returned = _returned(index, volumes)
-        if _reaches(index.position, volumes) and index.volumes <= set(volumes.numbers()) and not returned:
+        returned, shortened = _returned(index, volumes), _shortened(index, volumes)
+        if _reaches(index.position, volumes) and index.volumes <= set(volumes.numbers()) and not returned + shortened:
             return index
         index.close()
         why = f"it ends at {index.position}, names the volumes {sorted(index.volumes)}, and lacks {returned}"
+        why += f"; the volumes {shortened} are too short" if shortened else ""
     except IndexStuck:
         raise
     except IndexLost as error:
@@ -84,7 +85,8 @@ def recover(index: Index, volumes: Shelf) -> Recovered:
         with volumes.pinned(number) as target:
             found: Scan = scan(target, start, start, number != numbers[-1], rows.take)
             target.end = found.end
-        rows.write(found.end)
+            end = found.end if number == numbers[-1] else min(found.end, target.size)  # or it stays too short
+        rows.write(end)
         records_count += rows.records_count
         gaps_count += found.gaps_count
     index.flush()
@@ -139,6 +141,12 @@ def _reaches(position: Position, volumes: Shelf) -> bool:
     if position.volume == 0:
         return True
     return position.volume in volumes and position.offset <= volumes[position.volume].end
+
+
+def _shortened(index: Index, volumes: Shelf) -> list[int]:
+    """The sealed volumes in use that have lost their last records, as after an interrupted copy of the disk."""
+    sealed = (each for each in sorted(index.volumes) if each < index.position.volume and each in volumes)
+    return [each for each in sealed if volumes[each].end < index.size_min(each)]
 
 
 def _returned(index: Index, volumes: Shelf) -> list[int]:

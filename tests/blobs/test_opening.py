@@ -78,6 +78,28 @@ def test_a_sealed_volume_ends_where_its_records_end_after_a_restart_too(open_dir
     second.close()
 
 
+@pytest.mark.parametrize("is_end_known", [True, False], ids=["sealed now", "sealed by 0.13"])
+def test_a_shortened_sealed_volume_holds_no_blobs_beyond_its_end(
+    open_directory: Open, new_blob: Write, monkeypatch: pytest.MonkeyPatch, is_end_known: bool
+) -> None:
+    first, blobs = open_directory(), [new_blob(seed, 100_000) for seed in range(10)]
+    first.commit(blobs)
+    keys = [blob.key for blob in blobs]
+    if is_end_known:  # the others would fit into what is left
+        first.index.forget(*keys[:5])
+    path, cut = first.shelf[1].path, first.index.find(keys[7]).offset + 5_000
+    assert first.seal(lambda _: True)
+    if not is_end_known:
+        first.index._rows.delete(b"w" + (1).to_bytes(4, "big"))
+    first.close()
+    os.truncate(path, cut)
+    second = open_directory()
+    assert [second.index.find(key) is not None for key in (*keys[5:7], *keys[8:])] == [True, True, False, False]
+    second.close()
+    monkeypatch.setattr(opening, "remove", lambda _: pytest.fail("the index is rebuilt at each start"))
+    open_directory().close()
+
+
 @contextmanager
 def free_descriptors(count: int) -> Iterator[None]:
     """Limit how many more files this process can open."""
