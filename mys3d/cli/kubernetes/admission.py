@@ -101,6 +101,21 @@ def member_of(pod: str, members: Sequence[Member]) -> Member | None:
     return next(named, None) or next(placed, None)
 
 
+def obstacle_to_joining(node: str, running: Collection[str], members: Sequence[Member]) -> str:
+    """Why no pod may join through `node`, which has listed `members`. Empty: one may.
+
+    A volume from before the others joined, or from another store, makes its pod a ready cluster of its own.
+    """
+    if member_of(node, members) is None:  # the operator has chosen other names and addresses
+        return ""
+    if unlisted := [pod for pod in running if member_of(pod, members) is None]:
+        return (
+            f"{node} does not list these running pods as members: {', '.join(unlisted)}. If that lasts, a pod has an "
+            "outdated volume, or one of another store: compare `mys3d status` in them"
+        )
+    return ""
+
+
 def need_for_approval(namespace: str, pod: str, contents: Contents, member: Member | None) -> str:
     """Why a pod does not join by itself. Empty: it does."""
     command = f"`kubectl -n {namespace} annotate pod {pod} {APPROVAL}=true`"

@@ -5,7 +5,7 @@ while its volumes are as it has described them, so a controller that is slow, or
 """
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 import msgspec
@@ -21,6 +21,7 @@ from mys3d.cli.kubernetes.admission import (
     member_of,
     need_for_approval,
     obstacle_to_founding,
+    obstacle_to_joining,
 )
 from mys3d.cli.kubernetes.api import Request, applied, get_if_exists
 from mys3d.cli.kubernetes.pod_exec import Execute
@@ -129,7 +130,8 @@ class Joining:
             return dict.fromkeys(waiting, self._found(replicas, pods, founder))
         self._passes_count += 1
         node = ready[self._passes_count % len(ready)]  # one that cannot be entered does not block the others
-        return {number: self._admit(pod, node) for number, pod in waiting.items()}
+        running = [pod.name for pod in pods.values() if pod.is_running]
+        return {number: self._admit(pod, node, running) for number, pod in waiting.items()}
 
     def _found(self, replicas: int, pods: Mapping[int, Pod], founder: str | None) -> str:
         statements = self._statements(pods)
@@ -159,14 +161,16 @@ class Joining:
         marker = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"founder": founder}}
         self._request("PATCH", applied(self._marker_path, manager, force=force), marker)
 
-    def _admit(self, pod: Pod, node: Pod) -> str:
+    def _admit(self, pod: Pod, node: Pod, running: Sequence[str]) -> str:
         """Give a pod a token from `node`, or return why not."""
         try:
             statement = self._ask(pod)
             if statement.contents is Contents.STARTING:
                 return ""
-            is_removed = statement.contents is Contents.REMOVED
-            member = None if is_removed else member_of(pod.name, status_at(self._execute, node).nodes)
+            members = status_at(self._execute, node).nodes
+            if obstacle := obstacle_to_joining(node.name, running, members):
+                return f"{pod.name} cannot join yet, because {obstacle}"
+            member = None if statement.contents is Contents.REMOVED else member_of(pod.name, members)
             need = need_for_approval(self._namespace, pod.name, statement.contents, member)
             if need and not pod.is_approved:
                 return need

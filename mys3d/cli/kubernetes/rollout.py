@@ -160,6 +160,8 @@ def needed_count(nodes: StatefulSet, check: HealthCheck, before: int | None) -> 
 
 
 def _has_all_members(nodes: StatefulSet, check: HealthCheck) -> bool:
-    ready = next((pod for pod in nodes.pods.values() if pod.ready_seconds is not None), None)
-    troubles = None if ready is None else check(ready, "cluster")
-    return troubles is not None and (_LASTING | _REPAIRS).issuperset(troubles)
+    """Every running node is asked: one with an outdated volume may be a healthy cluster of its own."""
+    running = [pod for pod in nodes.pods.values() if pod.is_running]
+    answers = (check(pod, "cluster") for pod in running)
+    is_whole = (troubles is not None and (_LASTING | _REPAIRS).issuperset(troubles) for troubles in answers)
+    return any(pod.ready_seconds is not None for pod in running) and all(is_whole)

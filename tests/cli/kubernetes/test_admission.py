@@ -9,6 +9,7 @@ from mys3d.cli.kubernetes.admission import (
     member_of,
     need_for_approval,
     obstacle_to_founding,
+    obstacle_to_joining,
 )
 
 
@@ -31,3 +32,8 @@ def test_a_member_is_recognised_by_its_address_too():
     renamed, leaving = Member("a", "store-1-2", "store-1.x:9002"), Member("b", "old", "store-1.x:9002", "leaving")
     assert member_of("store-1", [leaving, Member("c", "store-10", "store-10.x:9002"), renamed]) is renamed
     assert member_of("store-1", [leaving]) is None
+
+
+def test_nodes_with_names_and_addresses_of_their_own_are_no_obstacle_to_joining():
+    members = [Member("a", "east-1", "10.0.0.1:9002"), Member("b", "east-2", "10.0.0.2:9002")]
+    assert not obstacle_to_joining("store-0", ["store-0", "store-1"], members)

@@ -13,7 +13,7 @@ from mys3d.cli.kubernetes.pod_exec import Finished
 from mys3d.cli.kubernetes.rollout import Pod, StatefulSet
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble
-from tests.cli.kubernetes.namespace import Namespace
+from tests.cli.kubernetes.namespace import Namespace, Running
 
 
 @pytest.fixture
@@ -100,6 +100,16 @@ def test_a_former_member_needs_an_approval_each_time(release, mishaps, reason, r
         assert release.pods[1].files == {"reason": state}
         release.approve(1)
         assert (release.settle(), release.pods[1].files["replace"]) == ("", replaced)
+
+
+def test_no_pod_joins_through_a_node_that_does_not_know_the_other_running_pods(release):
+    release.volumes[0].cluster, release.members[99] = 99, {0}  # a snapshot from before the others joined
+    release.lose(2)
+    release.pods[2] = Running("new", "waiting")
+    controller = release.controller()
+    states = [controller.reconcile(release.stateful_set()) for _ in release.ready()]
+    assert "token" not in release.pods[2].files
+    assert any("store-0 does not list these running pods as members: store-1." in state for state in states)
 
 
 def test_a_pod_that_keeps_waiting_is_not_entered_at_each_pass(release):

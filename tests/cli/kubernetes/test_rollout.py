@@ -103,6 +103,15 @@ def test_a_pod_is_needed_unless_it_is_drained_or_known_not_to_be_a_member(states
     assert needed_count(nodes(states), check, before) == count
 
 
+def test_one_healthy_node_does_not_prove_that_a_stopped_pod_is_no_member():
+    """It may be a cluster of its own, on a volume from before the others joined."""
+
+    def check(pod, name):
+        return answers(cluster=() if pod.name == "store-0" else (Trouble.NO_MAJORITY,))(pod, name)
+
+    assert needed_count(nodes("nsw"), check, 3) == 3
+
+
 def test_shards_hold_a_rollout_back_while_they_are_repaired_or_needed():
     assert deleted(nodes("ooo"), answers(cluster=(Trouble.SHARDS_CHECKING,))) is None
     assert deleted(nodes("ooo"), answers(stop=(Trouble.SHARDS_NEEDED,))) is None
