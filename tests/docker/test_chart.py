@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -140,6 +141,18 @@ def test_a_removed_node_is_recognised_as_the_product_marks_it() -> None:
     script = node()["command"][-1]
     assert f"/data/{REMOVED_NAME} " in script
     assert f"exit {NO_TOKEN_EXIT_CODE};" in script
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize(("files", "words"), [(["data/removed"], "start --replace id1"), ([], "start")])
+def test_a_node_with_an_identity_replaces_a_member_only_when_it_rejoins(
+    tmp_path: Path, files: list[str], words: str
+) -> None:
+    for name in ("data/identity", "tokens/rejoin", "tokens/token", "tokens/replace", *files):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("id1")
+    script = re.sub("/(data|tokens)/", r"\1/", node()["command"][-1]).replace("exec mys3d-entrypoint", "exec echo")
+    assert subprocess.check_output(["sh", "-euc", script], cwd=tmp_path, text=True).strip() == words
 
 
 @pytest.mark.campaign

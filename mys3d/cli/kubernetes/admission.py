@@ -119,6 +119,11 @@ def obstacle_to_joining(node: str, running: Collection[str], members: Sequence[M
 def need_for_approval(namespace: str, pod: str, contents: Contents, member: Member | None) -> str:
     """Why a pod does not join by itself. Empty: it does."""
     command = f"`kubectl -n {namespace} annotate pod {pod} {APPROVAL}=true`"
+    if contents is Contents.REMOVED and member is not None:
+        return (
+            f"{pod} has the volume of a removed node, and not that of the member {member.name}. Bring that member's "
+            f"volumes back. To replace it for good, run {command}"
+        )
     if contents is Contents.REMOVED:
         return f"{pod} has left the cluster, or was removed. To let it rejoin, run {command}"
     if member is not None:

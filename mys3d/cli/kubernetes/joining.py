@@ -170,7 +170,9 @@ class Joining:
             members = status_at(self._execute, node).nodes
             if obstacle := obstacle_to_joining(node.name, running, members):
                 return f"{pod.name} cannot join yet, because {obstacle}"
-            member = None if statement.contents is Contents.REMOVED else member_of(pod.name, members)
+            if statement.contents is Contents.REMOVED:  # its own row may still be there
+                members = tuple(each for each in members if each.state != "leaving")
+            member = member_of(pod.name, members)
             need = need_for_approval(self._namespace, pod.name, statement.contents, member)
             if need and not pod.is_approved:
                 return need

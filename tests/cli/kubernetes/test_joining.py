@@ -102,6 +102,14 @@ def test_a_former_member_needs_an_approval_each_time(release, mishaps, reason, r
         assert (release.settle(), release.pods[1].files["replace"]) == ("", replaced)
 
 
+def test_the_old_volume_of_a_replaced_member_rejoins_in_place_of_its_successor(release):
+    release.volumes[1].is_removed = True
+    state = release.settle()
+    assert "has the volume of a removed node, and not that of the member store-1" in state
+    release.approve(1)
+    assert (release.settle(), release.pods[1].files["replace"]) == ("", "id1")
+
+
 def test_no_pod_joins_through_a_node_that_does_not_know_the_other_running_pods(release):
     release.volumes[0].cluster, release.members[99] = 99, {0}  # a snapshot from before the others joined
     release.lose(2)

@@ -157,7 +157,7 @@ spec:
               fi
               if [ -z "${MYS3D_ZONE:-}" ] && [ -s /tokens/zone ]; then export MYS3D_ZONE="$(cat /tokens/zone)"; fi
               if [ -e /data/identity ] || [ -e /tokens/token ]; then export MYS3D_TOKEN_FILE=/tokens/token; fi
-              if [ -e /tokens/replace ] && [ ! -e /data/identity ]; then
+              if [ -e /tokens/replace ] && { [ ! -e /data/identity ] || [ -e /data/removed ]; }; then
                 member=$(cat /tokens/replace)
                 exec mys3d-entrypoint start --replace "${member:-$POD}"
               fi
