@@ -230,6 +230,8 @@ def test_the_zone_is_that_of_the_kubernetes_node_even_if_the_machine_has_another
         ),
         ({"applicationSecrets": [{"name": "a", "accessKey": "a"}]}, "`declared`, which is empty"),
         ({"declaredSecrets": {"A": {"name": "a"}}}, "missing property 'key'"),
+        ({"environment": {"MYS3D_DATA": "/data/node"}}, "MYS3D_DATA is /data/node"),
+        ({"extraEnv": [{"name": "MYS3D_DATA", "value": "/tmp/node"}]}, "MYS3D_DATA is /tmp/node"),
         ({"image": {"tag": "0.1.0"}}, "needs an image of its own release"),
     ],
 )

@@ -21,6 +21,7 @@ class Contents(enum.StrEnum):
     EMPTY = "empty"
     USED = "used"  # they had a node, and have lost its identity
     REMOVED = "removed"  # their node has left, or was removed
+    FOREIGN = "foreign"  # MinIO's files, or a node that the chart would not start
     STARTING = "starting"  # the pod has what it needs, and goes on
 
 
@@ -61,6 +62,8 @@ def obstacle_to_founding(
         )
     if starting := _pods_with(name, statements, Contents.STARTING):
         return f"no node is ready yet, and these pods are starting: {starting}. If that lasts, their logs say why"
+    if foreign := [number for number, each in sorted(statements.items()) if each.contents is Contents.FOREIGN]:
+        return foreign_volume(f"{name}-{foreign[0]}")
     if unseen := [claim for claim in sorted(claims) if _is_beyond(claim, name, replicas)]:
         return (
             f"no pod mounts these claims, which may hold a cluster: {', '.join(unseen)}. Raise `nodes` to include "
@@ -78,6 +81,15 @@ def obstacle_to_founding(
             f"store, run {delete_marker}"
         )
     return ""
+
+
+def foreign_volume(pod: str) -> str:
+    """Why such a pod neither founds nor joins, even with an approval."""
+    return (
+        f"the data volume of {pod} holds MinIO's files, or a node in a subdirectory, and the chart runs only a node "
+        "in /data itself. If MYS3D_DATA put the node there, remove that variable and move the files up to /data. "
+        "Otherwise keep that volume, and give the pod an empty one"
+    )
 
 
 def marker_name(name: str) -> str:

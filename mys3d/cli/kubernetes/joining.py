@@ -17,6 +17,7 @@ from mys3d.cli.kubernetes.admission import (
     Contents,
     Member,
     Statement,
+    foreign_volume,
     marker_name,
     member_of,
     need_for_approval,
@@ -34,15 +35,17 @@ from mys3d.messages.wire import from_either
 # The scripts come from here and not from the chart, so that they also work in the pods of an earlier chart.
 _STATEMENT: Final = """
 umask 077
+has() { for trace; do if [ -e "$trace" ]; then return 0; fi; done; return 1; }
 statement() {
   if [ -s /tokens/token ] || [ -s /tokens/found ]; then echo starting; return; fi
   if [ -e /data/removed ]; then echo removed; return; fi
   if [ -e /data/identity ]; then echo starting; return; fi
+  if has /data/journal/*.log /data/registry/GENERATION /data/blobs/*.volume; then contents=used
+  elif has /data/.minio.sys /data/*/.minio.sys /data/.mys3d/identity /data/*/identity; then echo foreign; return
+  elif has /state/*.json; then contents=used
+  else contents=empty
+  fi
   if [ ! -s /data/volume-id ]; then cat /proc/sys/kernel/random/uuid > /data/volume-id; sync /data/volume-id /data; fi
-  contents=empty
-  for trace in /state/*.json /data/journal/*.log /data/registry/GENERATION /data/blobs/*.volume; do
-    if [ -e "$trace" ]; then contents=used; fi
-  done
   echo "$contents $(cat /data/volume-id)"
 }
 """
@@ -167,6 +170,8 @@ class Joining:
             statement = self._ask(pod)
             if statement.contents is Contents.STARTING:
                 return ""
+            if statement.contents is Contents.FOREIGN:
+                return foreign_volume(pod.name)
             members = status_at(self._execute, node).nodes
             if obstacle := obstacle_to_joining(node.name, running, members):
                 return f"{pod.name} cannot join yet, because {obstacle}"

@@ -21,6 +21,7 @@ class Volumes:
     cluster: int = 0  # of its identity; 0: it has none
     has_note: bool = False  # in the state volume
     is_removed: bool = False
+    is_foreign: bool = False
 
 
 @dataclass
@@ -193,5 +194,7 @@ class Namespace:
             return "starting"
         if volumes.is_removed:
             return "removed"
+        if volumes.is_foreign:
+            return "foreign"
         volumes.id = volumes.id or f"volume{next(self._ids)}"
         return f"{'used' if volumes.has_note else 'empty'} {volumes.id}"

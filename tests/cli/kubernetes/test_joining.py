@@ -13,7 +13,7 @@ from mys3d.cli.kubernetes.pod_exec import Finished
 from mys3d.cli.kubernetes.rollout import Pod, StatefulSet
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble
-from tests.cli.kubernetes.namespace import Namespace, Running
+from tests.cli.kubernetes.namespace import Namespace, Running, Volumes
 
 
 @pytest.fixture
@@ -110,6 +110,18 @@ def test_the_old_volume_of_a_replaced_member_rejoins_in_place_of_its_successor(r
     assert (release.settle(), release.pods[1].files["replace"]) == ("", "id1")
 
 
+def test_a_volume_with_another_store_neither_founds_nor_joins(release):
+    new = Namespace(volumes={1: Volumes(is_foreign=True)})
+    assert "store-1 holds MinIO's files, or a node in a subdirectory" in new.settle()
+    assert (new.members, new.marker) == ({}, None)
+    release.scale(4)
+    release.volumes[3] = Volumes(is_foreign=True)
+    release.settle()
+    release.approve(3)
+    assert "store-3 holds MinIO's files" in release.settle()
+    assert release.ready() == [0, 1, 2]
+
+
 def test_no_pod_joins_through_a_node_that_does_not_know_the_other_running_pods(release):
     release.volumes[0].cluster, release.members[99] = 99, {0}  # a snapshot from before the others joined
     release.lose(2)
@@ -198,6 +210,10 @@ def shell(tmp_path):
         (["data/blobs/1.volume"], "used"),
         (["data/registry/GENERATION"], "used"),
         (["data/journal/0a.log"], "used"),
+        (["data/.mys3d/identity"], "foreign"),
+        (["data/.minio.sys/format.json"], "foreign"),
+        (["data/node/identity", "state/a.json"], "foreign"),
+        (["data/mirror/identity", "data/journal/0a.log"], "used"),
         (["data/identity", "data/removed"], "removed"),
         (["data/identity"], "starting"),
         (["tokens/token"], "starting"),
@@ -205,7 +221,7 @@ def shell(tmp_path):
 )
 def test_a_pod_says_what_its_volumes_hold(tmp_path, shell, files, contents):
     for name in files:
-        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text("x")
     assert shell(joining.ASK).stdout.split()[0] == contents
 

@@ -130,6 +130,11 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{- if and .Values.applicationSecrets (not .Values.declared) -}}
 {{- fail "applicationSecrets names access keys of the value `declared`, which is empty" -}}
 {{- end -}}
+{{- $data := get (.Values.environment | default dict) "MYS3D_DATA" -}}
+{{- range .Values.extraEnv }}{{ if eq .name "MYS3D_DATA" }}{{ $data = .value }}{{ end }}{{ end -}}
+{{- if and $data (ne (clean (toString $data)) "/data") -}}
+{{- fail (printf "MYS3D_DATA is %v, but a pod that restarts looks for its node in /data: remove that variable. If nodes have run with it, move their files to /data first" $data) -}}
+{{- end -}}
 {{- $tag := include "mys3d.tag" . -}}
 {{- $own := semver .Chart.AppVersion -}}
 {{- $isVersion := regexMatch "^v?(0|[1-9][0-9]{0,8})(\\.(0|[1-9][0-9]{0,8})){1,2}$" $tag -}}
