@@ -16,6 +16,7 @@ from mys3d.node.identity.rejoining import REMOVED_NAME
 from mys3d.web.health import HEALTH_PATH
 from tests.clients.cache import go_source
 from tests.docker.chart import CHART, VALUES, helm, objects, parent_chart
+from tests.harness.waiting import eventually
 from tests.outside import kubernetes
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -287,6 +288,18 @@ def test_a_declared_file_changes_no_node_and_each_version_has_jobs_of_other_name
     jobs = [{name for kind, name in each if kind == "Job"} for each in (first, second)]
     assert (len(jobs[0]), jobs[0] & jobs[1]) == (2, set())
     assert sum(kind == "Job" for kind, _ in objects(nodes=0, declared={"buckets": {}})) == 1, "none waits for a node"
+
+
+@pytest.mark.campaign
+def test_a_stopped_release_does_not_start_with_fewer_pods_than_it_needs() -> None:
+    with kubernetes.running() as plane:
+        plane.helm("install", "store", CHART, "--set=nodes=0")
+        plane.kubectl("patch", "configmap", "store-rollout", "--patch", '{"data": {"needed": "5"}}')
+        assert "set nodes=5" in plane.helm("upgrade", "store", CHART, "--set=nodes=3", check=False).stderr
+        scale = ("scale", "statefulset/store", "--dry-run=server")
+        eventually(lambda: plane.kubectl(*scale, "--replicas=3", check=False).returncode, 20, "the policy refuses it")
+        plane.kubectl(*scale, "--replicas=5")
+        plane.helm("upgrade", "store", CHART, "--set=nodes=5")
 
 
 @pytest.mark.campaign

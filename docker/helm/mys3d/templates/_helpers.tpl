@@ -145,6 +145,9 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $running := dig "spec" "replicas" 0 $set | int -}}
 {{- $needed := dig "data" "needed" $running (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-rollout" $name)) | int -}}
+{{- if and $set (eq $running 0) (gt $nodes 0) (lt $nodes $needed) -}}
+{{- fail (printf "nodes=%d would leave out %s-%d, which was not known to be empty when the nodes were stopped: set nodes=%d, and scale down from there. See docs/deploy/kubernetes.md" $nodes $name (sub $needed 1) $needed) -}}
+{{- end -}}
 {{- if and (gt $nodes 0) (lt $nodes $running) (lt $nodes $needed) -}}
 {{- $pod := printf "%s-%d" $name (sub (min $needed $running) 1) -}}
 {{- fail (printf "nodes=%d would take away %s, which is not known to be empty. Run `kubectl -n %s exec %s -c node -- mys3d leave --yes`, and try again a minute after `mys3d status` has stopped showing it. For a pod that is down, or a release with the chart of 0.2, see docs/deploy/kubernetes.md" $nodes $pod .Release.Namespace $pod) -}}

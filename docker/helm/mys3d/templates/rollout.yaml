@@ -133,10 +133,12 @@ spec:
     - {name: running, expression: "has(oldObject.spec.replicas) ? oldObject.spec.replicas : 0"}
     - {name: needed, expression: "has(params.data) && 'needed' in params.data ? int(params.data.needed) : variables.running"}
   validations:
-    - expression: variables.wanted == 0 || variables.wanted >= variables.running || variables.wanted >= variables.needed
+    - expression: >-
+        variables.wanted == 0 || variables.wanted >= variables.needed ||
+        (variables.running > 0 && variables.wanted >= variables.running)
       message: >-
         this would take away nodes of mys3d that are not known to be empty: run `mys3d leave --yes` in each of these pods
-        first, see docs/deploy/kubernetes.md
+        first. After a stop, start as many as before. See docs/deploy/kubernetes.md
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
