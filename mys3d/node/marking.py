@@ -19,7 +19,7 @@ from mys3d.errors import Unavailable, Unproven, message_of
 from mys3d.messages import Message
 from mys3d.node.bootstrap import until_settled
 from mys3d.node.mirrors.metadata import Metadata
-from mys3d.node.ownership.objections import number_for
+from mys3d.node.ownership.objections import number_for, outgrown
 from mys3d.peers.marks import Marks, Refutation
 from mys3d.ports import Ports
 from mys3d.registry import histories, members, queries
@@ -94,7 +94,11 @@ class Marking:
 
     async def stop_if_refuted(self, config: NodeConfig) -> None:
         """Raises Unproven as soon as a peer proves that this node is a copy."""
-        raise self._explain(config, await self._marks.refuted())
+        refutation = await self._marks.refuted()
+        if refutation.has_joined_later:
+            await self._write(self._stamper.save_outgrown)  # or each start would serve until that peer calls again
+            raise outgrown(config, self._ports.node, self._stamper.history.lineage)
+        raise self._explain(config, refutation)
 
     async def _begin_history(self) -> None:
         """An old state would at once replace newer replicas, repeat events, and remove backups to make room."""

@@ -24,6 +24,7 @@ class Refutation(msgspec.Struct, frozen=True):
 
     peer: NodeId
     original: str = ""  # the address at which it runs; empty: the peer has only seen a newer state
+    has_joined_later: bool = False  # this node does not know the peer, or any other
 
 
 class Marks:
@@ -56,6 +57,11 @@ class Marks:
             self.refute(Refutation(peer))
         if self._refutation is not None:
             raise ValueError("it has turned out to be a copy of a member, and stops")
+
+    def check_unknown(self, peer: NodeId, theirs: Provenance | None) -> None:
+        """A node that takes itself for the only member has no other way to learn that its cluster has grown since."""
+        if theirs is not None and theirs.seen is not None and self.lineage.is_refuted_by(theirs.seen):
+            self.refute(Refutation(peer, has_joined_later=True))
 
     def remember(self, peer: NodeId, mark: Mark) -> None:
         before = self.seen.get(peer)

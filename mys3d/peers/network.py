@@ -67,7 +67,7 @@ class PeerNetwork:
         self._relay: Final = Relay(me.node, self, self._dice.getrandbits(62))
         handlers = Handlers(service, listener, self._relay, self._trust.marks)
         self._server: Final = Server(
-            me, self._trust, handlers, clock, self._refusal, self._original_of, self._on_seen, bulk
+            me, self._trust, handlers, clock, self._refusal, self._was_alone, self._original_of, self._on_seen, bulk
         )
         self._seeds: Final = {node: address for node, address in me.seeds.items() if node != me.node}
         self._addresses: dict[NodeId, str] = dict(self._seeds)
@@ -278,6 +278,11 @@ class PeerNetwork:
         if self._knows_all and node not in self._addresses:
             return Refused(message, str(Reason.NO_SUCH_MEMBER), self._trust.marks.provenance_for(node))
         return Refused(message)
+
+    def _was_alone(self) -> bool:
+        """True if no other node has ever been a member here: each removal replaces the authority."""
+        is_first_authority = self._trust.authority.certificate == self._me.authority.certificate
+        return self._knows_all and not self._addresses and is_first_authority
 
     async def _original_of(self, hello: Hello) -> str | None:
         """The address at which another run of the same member answers. None: this node knows of no other.

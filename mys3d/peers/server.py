@@ -1,7 +1,8 @@
 """The listener for other nodes, and the calls of one member.        Floor: driver. Called by: network.
 
 Law: nothing is parsed before TLS has verified the certificate of a current member, except one Join frame from a peer
-without a certificate. An error ends only its own connection, never the node. Connections count as strangers until they
+without a certificate, and at a node that has always been alone, the greeting of a peer that its authority has
+certified. An error ends only its own connection, never the node. Connections count as strangers until they
 are authenticated. Strangers and joining nodes have separate limits, and a new connection replaces an old one, so a
 returning member gets in even if many silent connections are open. Each call has its own task, so a slow disk delays no
 ping and no Raft frame. Calls being served and answers waiting to be sent are bounded; at the limit the connection is
@@ -282,7 +283,8 @@ def _cost(frame: Frame) -> int:
 class Server:
     """Accepts connections. `refusal` is called once for each; None: the node is a member. `on_seen` is called with each
     connected node and the address where it listens, or an empty one. `original_of` returns the address at which the
-    same member runs already."""
+    same member runs already. `has_always_been_alone` is True while this node knows of no other member, past or present.
+    """
 
     def __init__(
         self,
@@ -291,6 +293,7 @@ class Server:
         handlers: Handlers,
         clock: Clock,
         refusal: Callable[[NodeId], Refused | None],
+        has_always_been_alone: Callable[[], bool],
         original_of: Callable[[Hello], Awaitable[str | None]],
         on_seen: Callable[[NodeId, str], None],
         bulk: Bulk,
@@ -300,6 +303,7 @@ class Server:
         self._handlers: Final = handlers
         self._clock: Final = clock
         self._refusal: Final = refusal
+        self._has_always_been_alone: Final = has_always_been_alone
         self._original_of: Final = original_of
         self._on_seen: Final = on_seen
         self._bulk: Final = bulk
@@ -388,6 +392,9 @@ class Server:
         refused = self._refusal(node)
         if refused is not None:
             await handshake.refuse(tls, refused)
+            if self._has_always_been_alone():  # so the certificate is not that of a removed node
+                hello = handshake.read_hello(await handshake.one_frame(connection), self._me, node, has_plain=True)
+                self._trust.marks.check_unknown(node, hello.provenance)
             raise ValueError(refused.message)
         try:
             self._trust.check(node, tls.certificate)

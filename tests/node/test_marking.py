@@ -19,8 +19,10 @@ from mys3d.node.ownership.stamps import read_history
 from mys3d.node.running import run_node
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
+from mys3d.peers import pki
 from mys3d.peers.handshake import TurnedAway, dial
 from mys3d.peers.marks import Marks
+from mys3d.peers.network import PeerNetwork
 from mys3d.peers.trust import Trust
 from mys3d.registry import histories
 from mys3d.registry.commands import PutTarget
@@ -122,7 +124,10 @@ async def test_a_write_is_followed_by_a_step(config_of, nursery, monkeypatch) ->
     await until(lambda: read_history(config.data).lineage.is_newer_than(before))
 
 
-async def test_a_copy_from_before_a_member_joined_does_not_make_it_think_it_was_removed(config_of, nursery) -> None:
+async def test_a_copy_from_before_a_member_joined_does_not_make_it_think_it_was_removed(
+    config_of, nursery, monkeypatch
+) -> None:
+    """The copy has another authority, as after a removal. So the caller may be a removed node, and stops nothing."""
     first, second = config_of(), config_of("n2")
     lives = [await started(nursery, first)]
     copy_directory(first.data, first.data.with_suffix(".image"))
@@ -130,13 +135,16 @@ async def test_a_copy_from_before_a_member_joined_does_not_make_it_think_it_was_
     lives.append(await started(nursery, second))
     await lives[0].stop()
     copy_directory(first.data.with_suffix(".image"), first.data)
-    await started(nursery, first)
     await lives[1].stop()
+    set_keys, rotated = PeerNetwork.set_keys, pki.new_authority(bytes(16), MachineClock().now())
+    monkeypatch.setattr(PeerNetwork, "set_keys", lambda network, key, _: set_keys(network, key, rotated))
+    await started(nursery, first)
     me, history = identities.load(second.data), read_history(second.data)
     trust, other = Trust(me, Marks(history.lineage, history.peers)), identities.load(first.data).node
     with pytest.raises(TurnedAway, match="is an old copy") as raised:
         await dial(me, other, str(first.peers_bind), "control", trust, Buffers())
     assert raised.value.reason == ""
+    await status_when(first, lambda body: body["health"] == "healthy")
 
 
 async def test_a_copy_pauses_the_backup_schedules_of_its_original(make_box, config_of) -> None:
@@ -211,3 +219,23 @@ async def test_an_export_doubts_a_member_of_which_another_source_has_seen_a_newe
         (doubt,) = nodes.read_metadata(lambda _: None).doubts
     assert "the latest writes may be missing" in doubt
     assert f"has seen a newer state of the member in {second.data}" in warnings[0]
+
+
+@pytest.mark.usefixtures("on_another_machine")
+async def test_a_copy_from_before_a_member_joined_does_not_serve_as_a_second_cluster(config_of, nursery) -> None:
+    first, second, image = config_of(), config_of("n2"), config_of("image")
+    founder = await started(nursery, first)
+    copy_directory(first.data, image.data)
+    await join_cluster(second, await token_of(first))
+    await started(nursery, second)
+    await until(lambda: (history := read_history(second.data)) is not None and bool(history.peers))
+    await founder.stop()
+    copy_directory(image.data, first.data)
+    with pytest.raises(Exception) as raised, trio.fail_after(30):
+        await run_node(first)
+    assert "from before other nodes joined" in str(failure_of(raised.value))
+    refusal = await refusal_of(first)  # this time before it serves
+    number = int(refusal.hint.partition("--accept-data-loss ")[2])
+    await (await started(nursery, replace(first, accepted_loss=number))).stop()
+    assert not read_history(first.data).is_outgrown
+    await started(nursery, first)

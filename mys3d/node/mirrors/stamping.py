@@ -70,7 +70,7 @@ class Stamper:
             history, adopted=history.adopted | dict(each.adoption for each in adopted), distrusted=distrusted
         )
         if start.is_forced or not has_begun(start.config.data):  # it may remember a history that was given up
-            history = replace(history, peers={})
+            history = replace(history, peers={}, is_outgrown=False)
         else:  # nobody has accepted that writes are missing
             self.rolled_back_at = history.rolled_back_at or (max(1, MachineClock().now()) if is_rolled_back else 0)
         if survey.is_copy:
@@ -119,6 +119,11 @@ class Stamper:
         """Raises OSError."""
         with self._lock:
             self._save(replace(self.history, peers=dict(peers)))
+
+    def save_outgrown(self) -> None:
+        """Raises OSError."""
+        with self._lock:
+            self._save(replace(self.history, is_outgrown=True))
 
     def accept_rollback(self) -> bool:
         """False: there was none. Raises OSError."""

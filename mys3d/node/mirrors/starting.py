@@ -71,6 +71,8 @@ def choose(config: NodeConfig) -> Start:
         raise Unproven(Message("ownership.copy-of-member", copy=objections.describe_copy(start.survey)))
     if start.survey.is_copy and all(map(devices.is_read_only, start.mirrors)):
         raise Unproven(Message("ownership.read-only-copy", copy=objections.describe_copy(start.survey)))
+    if start.history.is_outgrown and not start.is_forced and has_begun(start.config.data):
+        raise objections.outgrown(config, finding.node_in(start.config.data), start.history.lineage)
     return start
 
 

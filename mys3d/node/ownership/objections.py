@@ -118,6 +118,11 @@ def outdated(mirror: Directory, conflicts: Sequence[Directory]) -> Unproven:
     return Unproven(message, number)
 
 
+def outgrown(config: NodeConfig, node: str, lineage: Lineage) -> Unproven:
+    number = number_for(node, lineage)
+    return Unproven(Message("ownership.outgrown", path=config.named_data, name=config.name, number=number), number)
+
+
 def number_for(node: str, lineage: Lineage, conflicts: Sequence[Directory] = ()) -> int:
     """The number for --accept-data-loss. It is the same for each refused start, and changes once it is used."""
     facts = (node, lineage.epoch, lineage.confirmed, sorted(each.lineage.mark for each in conflicts))
