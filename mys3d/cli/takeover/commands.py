@@ -158,9 +158,9 @@ def _survey_for_update(config: NodeConfig, record: Record, *, ignore: bool) -> t
 
 
 def _have_objects_changed(before: Contents, now: Contents) -> bool:
-    """A bucket that is new or gone deletes nothing here."""
+    """A bucket that is gone counts, because its directory may come back without the objects."""
     return any(
-        before.buckets[name].objects != now.buckets[name].objects for name in before.buckets.keys() & now.buckets
+        name not in now.buckets or each.objects != now.buckets[name].objects for name, each in before.buckets.items()
     )
 
 

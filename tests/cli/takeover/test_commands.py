@@ -246,3 +246,15 @@ def test_an_update_keeps_the_copies_of_files_that_were_removed_while_minio_did_n
     with server.serving() as s3:
         assert "a-b" in bodies_in(s3, "plain")
     assert "are kept here" in updated.stdout and "although MinIO has not run" in updated.stderr
+
+
+def test_a_bucket_that_was_removed_while_minio_did_not_run_keeps_its_copies_when_it_returns(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving() as s3:
+        before = bodies_in(s3, "plain")
+    shutil.rmtree(server.volume / "plain")
+    server.say("takeover", "update", "--yes")
+    (server.volume / "plain").mkdir()  # as the command of many containers does
+    server.say("takeover", "update", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "plain") == before
