@@ -189,9 +189,13 @@ class Planner:
         here, identity = setting.current(reader, bucket), str(bucket.id)
         if declares:
             self._record(step, identity=identity)
-        if is_same(here, wanted) or not (declares or (step.before and step.before.identity == identity)):
+        if is_same(here, wanted):
             return
         label = "public" if name == "policy" and thing.public is not None else name
+        if not (declares or _same(step.before, identity)):  # the bucket was created again, and got it by hand
+            step.after = step.before
+            step.note(label, *described(name, here, wanted), is_kept=True)
+            return
         if risks.weakens_lock(name, bucket, here, wanted):
             if declares and name == "versioning":
                 raise _refused(Message("declared.lock-needs-versions"))

@@ -8,12 +8,14 @@ import pytest
 
 from mys3d.admin import calls
 from mys3d.admin.access import rights, users
+from mys3d.admin.declared.settings import SETTINGS
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
+from mys3d.model.buckets import BucketConfiguration
 from mys3d.policy.ready_made import DENIAL
 from mys3d.registry import queries
-from mys3d.registry.commands import RenameUser, Replacement, ReplaceSecrets
+from mys3d.registry.commands import CreateBucket, DeleteBucket, RenameUser, Replacement, ReplaceSecrets
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
 from tests.admin.declared.test_apply import ROOT, Dying, Node, apply
@@ -242,3 +244,21 @@ async def test_an_interrupted_revision_lets_no_key_do_more_than_before_or_after(
     with pytest.raises(Unavailable):
         await revise((replace(node[0], registry=dying), node[1]), 2, content(*after), *lines)
     assert (await rights.change_rights(node[0], calls.ChangeRights("app"))).policies == ["read-only"]
+
+
+def left_as_it_is(done: Any) -> list[tuple[str, str, str]]:
+    return [(each.field, each.here, each.declared) for each in done.differences]
+
+
+async def test_a_removed_setting_is_reported_while_a_bucket_that_was_created_again_has_it(node: Node) -> None:
+    registry = node[0].registry
+    await agreed(node, 1, bucket(public="read", trash_days=7))
+    access = settings_of(node)["policy"]
+    await registry.propose(DeleteBucket(queries.bucket(registry.view(), "new").id, "new"))
+    await registry.propose(CreateBucket("new", ROOT, BucketConfiguration()))
+    again = queries.bucket(registry.view(), "new")
+    await registry.propose(SETTINGS["policy"].change(registry.view(), again, access))
+    for revision in (2, 2, 3):
+        assert left_as_it_is(await revise(node, revision, bucket())) == [("policy", "read", "none")]
+    assert settings_of(node) == {"policy": access}
+    assert not (await revise(node, 4, bucket(public="none"))).differences and not settings_of(node)
