@@ -14,6 +14,9 @@ from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import Credential, ReadyMade, Rights
+from mys3d.model.acl import PUBLIC as PUBLIC_GROUPS
+from mys3d.model.acl import Permission
+from mys3d.model.buckets import Bucket as StoredBucket
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.model.snapshot_schedules import SnapshotSchedule
@@ -58,6 +61,15 @@ def present_secret(reader: Reader, vault: Vault, key: Credential) -> str | None:
         if vault.generation != queries.key_generation(reader):
             raise
         return None
+
+
+def opened_by_acl(reader: Reader, bucket: StoredBucket, public: str) -> str:
+    """What the ACL of a bucket grants everyone beyond a word of `PUBLIC`. Empty: nothing. Objects are not read."""
+    if bucket.ignores_public_grants or queries.settings(reader).has_minio_access:
+        return ""
+    granted = {Permission(each.permission).value for each in bucket.acl.grants if each.grantee in PUBLIC_GROUPS}
+    beyond = sorted(granted - set(public.upper().split("-")))
+    return f"{' and '.join(beyond)} by its ACL" if beyond else ""
 
 
 def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str, str, str]]:
@@ -126,6 +138,8 @@ def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
         texts = {word: access_text(thing.name, word) for word in PUBLIC.values()}
         words = (word for word, own in texts.items() if own == text or (own and text and is_same_text(own, text)))
         yield "public", next(words, "what its policy says"), thing.public
+        if opened := opened_by_acl(reader, bucket, thing.public):
+            yield "public", opened, thing.public
     if thing.versioning is not None:
         yield "versioning", _word(bucket.versioning is Versioning.ENABLED), _word(thing.versioning)
     if thing.compression is not None:

@@ -18,7 +18,7 @@ from mys3d.admin import calls
 from mys3d.admin.access.rights import NONE, edited, names_of
 from mys3d.admin.access.users import key_command, policy_of_key, user_command
 from mys3d.admin.declared import risks
-from mys3d.admin.declared.differences import differences, found, present_secret
+from mys3d.admin.declared.differences import differences, found, opened_by_acl, present_secret
 from mys3d.admin.declared.memory import was_added
 from mys3d.admin.declared.needs import attachment
 from mys3d.admin.declared.risks import Risk
@@ -189,6 +189,9 @@ class Planner:
         here, identity = setting.current(reader, bucket), str(bucket.id)
         if declares:
             self._record(step, identity=identity)
+        public = thing.public or "none"
+        if name == "policy" and thing.policy is None and (opened := opened_by_acl(reader, bucket, public)):
+            step.note("public", opened, public, is_kept=True)
         if is_same(here, wanted):
             return
         label = "public" if name == "policy" and thing.public is not None else name

@@ -12,10 +12,18 @@ from mys3d.admin.declared.settings import SETTINGS
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
+from mys3d.model.acl import ALL_USERS, Grant, Permission, PublicAccessBlock
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.policy.ready_made import DENIAL
 from mys3d.registry import queries
-from mys3d.registry.commands import CreateBucket, DeleteBucket, RenameUser, Replacement, ReplaceSecrets
+from mys3d.registry.commands import (
+    BlockPublicAccess,
+    CreateBucket,
+    DeleteBucket,
+    RenameUser,
+    Replacement,
+    ReplaceSecrets,
+)
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
 from tests.admin.declared.test_apply import ROOT, Dying, Node, apply
@@ -262,3 +270,17 @@ async def test_a_removed_setting_is_reported_while_a_bucket_that_was_created_aga
         assert left_as_it_is(await revise(node, revision, bucket())) == [("policy", "read", "none")]
     assert settings_of(node) == {"policy": access}
     assert not (await revise(node, 4, bucket(public="none"))).differences and not settings_of(node)
+
+
+async def test_an_acl_that_opens_a_bucket_further_than_the_file_is_reported(node: Node) -> None:
+    registry, grants = node[0].registry, (Grant(ALL_USERS, Permission.READ), Grant(ALL_USERS, Permission.WRITE))
+    await registry.propose(CreateBucket("new", ROOT, BucketConfiguration(), grants=grants))
+    both = [("public", "READ and WRITE by its ACL", "none")]
+    assert left_as_it_is(await apply(node, bucket(public="none"))) == both
+    assert left_as_it_is(await agreed(node, 1, bucket(public="read"))) == [("public", "WRITE by its ACL", "read")]
+    assert left_as_it_is(await revise(node, 2, bucket())) == both
+    for _ in range(2):
+        assert left_as_it_is(await revise(node, 3, bucket(public="none"))) == both
+    found = queries.bucket(registry.view(), "new")
+    await registry.propose(BlockPublicAccess(found.id, PublicAccessBlock(True, True, True, True)))
+    assert not (await revise(node, 3, bucket(public="none"))).differences
