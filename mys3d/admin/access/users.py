@@ -376,7 +376,7 @@ async def change_secret(ports: Ports, vault: Vault, access_key: AccessKey, secre
     Raises Rejected (NO_SUCH_ACCESS_KEY, KEYS_ROTATED, INVALID_COMMAND), Unavailable, OutcomeUnknown.
     """
     check_key(calls.CreateKey("", secret_key=secret))
-    await _check_keyring(ports)
+    await check_keyring(ports)
     if (key := _key_of_user(ports.registry.view(), access_key)) is None:
         raise not_found(Reason.NO_SUCH_ACCESS_KEY, access_key)
     with suppress(Unavailable):  # a secret that cannot be opened any more is replaced
@@ -387,7 +387,7 @@ async def change_secret(ports: Ports, vault: Vault, access_key: AccessKey, secre
     await ports.registry.propose(ReplaceSecrets(vault.generation, (Replacement(access_key, b"", sealed),)))
 
 
-async def _check_keyring(ports: Ports) -> None:
+async def check_keyring(ports: Ports) -> None:
     """Raise Unavailable while a node that leaves could still decrypt new secrets."""
     await ports.registry.barrier()
     check_software(ports.registry.view())
@@ -402,7 +402,7 @@ async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecret
     if request.keep_seconds > limits.former_secret_seconds_max:
         days = limits.former_secret_seconds_max // 86400
         raise Rejected(Reason.INVALID_COMMAND, Message("keys.kept-too-long", days=days))
-    await _check_keyring(ports)
+    await check_keyring(ports)
     found = await _credentials(ports, request)
     for each in found:
         if (record := await command_to_record(ports, vault, each)) is not None:

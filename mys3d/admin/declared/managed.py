@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access.policy_sizes import check_sizes
 from mys3d.admin.access.rights import NONE
+from mys3d.admin.access.users import check_keyring
 from mys3d.admin.calls import DeclaredFault, DeclaredOutcome
 from mys3d.admin.declared.differences import found
 from mys3d.admin.declared.memory import digest_of, memory_of
@@ -34,7 +35,7 @@ from mys3d.model.names import AccessKey, Instant, LogIndex, UserId
 from mys3d.ports import Ports
 from mys3d.registry import declared, keys, members, queries
 from mys3d.registry.codec import encode
-from mys3d.registry.commands import ApplyDeclared, BeginRevision, PutPolicy, SetRights
+from mys3d.registry.commands import ApplyDeclared, BeginRevision, PutPolicy, ReplaceSecrets, SetRights
 from mys3d.registry.declared import Managed, Subject
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.rights import of_user
@@ -93,6 +94,8 @@ async def follow(
             return _result(DeclaredOutcome.APPLIED, state.revision, done)
         if (result := _without_change(state, planner, managed, trial, dry_run=dry_run)) is not None:
             return result
+        if any(isinstance(change, ReplaceSecrets) for step in trial.steps for change in step.changes):
+            await check_keyring(ports)
         try:
             if managed.revision < state.revision:  # then it is tried again: an older apply may have written until now
                 await ports.registry.propose(BeginRevision(state.revision, planner.digest(state.content)))

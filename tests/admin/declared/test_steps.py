@@ -14,6 +14,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.access import DISABLED
 from mys3d.model.acl import ALL_USERS, Grant, Permission, PublicAccessBlock
 from mys3d.model.buckets import BucketConfiguration
+from mys3d.model.members import MemberState
 from mys3d.policy.ready_made import DENIAL
 from mys3d.registry import queries
 from mys3d.registry.commands import (
@@ -23,6 +24,7 @@ from mys3d.registry.commands import (
     RenameUser,
     Replacement,
     ReplaceSecrets,
+    UpdateMember,
 )
 from mys3d.registry.rights import of_group
 from tests.admin.declared import test_apply
@@ -284,3 +286,12 @@ async def test_an_acl_that_opens_a_bucket_further_than_the_file_is_reported(node
     found = queries.bucket(registry.view(), "new")
     await registry.propose(BlockPublicAccess(found.id, PublicAccessBlock(True, True, True, True)))
     assert not (await revise(node, 3, bucket(public="none"))).differences
+
+
+async def test_no_secret_is_rotated_while_a_leaving_node_could_read_it(node: Node) -> None:
+    await revise(node, 1, APP)
+    await node[0].registry.propose(UpdateMember(node[0].node, state=MemberState.LEAVING))
+    with pytest.raises(Unavailable, match="are rotated first"):
+        await revise(node, 2, {"users": {"app": {"secret": "second-secret"}}})
+    assert secret(node) == "first-secret"
+    assert (await revise(node, 2, {})).outcome == "applied" and secret(node) is None
