@@ -49,6 +49,7 @@ from mys3d.registry.declared import ApplyDeclared, Change, Managed, Record, Subj
 from mys3d.registry.import_marks import Item
 from mys3d.registry.import_steps import fingerprint_of
 from mys3d.registry.rights import changed, of_group, of_user
+from mys3d.registry.snapshot_schedules import pending_of
 from mys3d.registry.transaction import Reader
 
 TABLES: Final = {Bucket: "buckets", Policy: "policies", Group: "groups", User: "users", Key: "keys", Target: "targets"}
@@ -193,6 +194,8 @@ class Planner:
         if name == "policy" and thing.policy is None and (opened := opened_by_acl(reader, bucket, public)):
             step.note("public", opened, public, is_kept=True)
         if is_same(here, wanted):
+            if name == "snapshots" and (pending := pending_of(reader, bucket.id)) is not None:
+                step.note(name, f"about to become {pending.settings}", str(wanted), is_kept=True)
             return
         label = "public" if name == "policy" and thing.public is not None else name
         if not (declares or _same(step.before, identity)):  # the bucket was created again, and got it by hand

@@ -24,6 +24,7 @@ from mys3d.registry.commands import (
     RenameUser,
     Replacement,
     ReplaceSecrets,
+    SetSnapshotSchedule,
     UpdateMember,
 )
 from mys3d.registry.rights import of_group
@@ -295,3 +296,12 @@ async def test_no_secret_is_rotated_while_a_leaving_node_could_read_it(node: Nod
         await revise(node, 2, {"users": {"app": {"secret": "second-secret"}}})
     assert secret(node) == "first-secret"
     assert (await revise(node, 2, {})).outcome == "applied" and secret(node) is None
+
+
+async def test_a_pending_change_of_a_declared_schedule_is_reported(node: Node) -> None:
+    registry, content = node[0].registry, bucket(snapshots={"daily": 3, "lock": {"daily": "2d"}, "alarm": 0})
+    await agreed(node, 1, content)
+    await registry.propose(SetSnapshotSchedule(queries.bucket(registry.view(), "new").id, 0, 0, 0, True))
+    for revision in (1, 2):
+        done = await revise(node, revision, content)
+        assert left_as_it_is(done) == [("snapshots", "about to become none", "3 daily locked for 2d")]
