@@ -135,7 +135,7 @@ class StoreDisks:
                 if (serving := _serving_at(self._directories, before)) is not None:
                     await self._take_in(folder, None, {serving.id: True})
                     return
-                await self._close_failed(before)
+                await _close_failed(self._directories, before)
                 await self._take_in(folder, None if path == before else before, {})
 
     async def _vetted(self, path: str, replaced: Path | None, *, insists: bool) -> NewDisk:
@@ -190,7 +190,7 @@ class StoreDisks:
                     await _mark(directories, directory.id, is_leaving=True)
                     return
                 await _save(partial(directories.roster.change, removed=folder))
-                await self._close_failed(folder)
+                await _close_failed(self._directories, folder)
                 directories.drop(folder)
                 log.info("blobs.removed", folder=str(folder))
 
@@ -246,12 +246,13 @@ class StoreDisks:
         async with directories.changing:
             for directory in failed:
                 if directory in directories.each:
-                    await self._close_failed(directory.folder)
+                    await _close_failed(self._directories, directory.folder)
 
-    async def _close_failed(self, folder: Path) -> None:
-        for directory in self._directories.each:
-            if directory.folder == folder and (cause := directory.monitor.status.cause):
-                await self._directories.take_out(directory, Event.CLOSED, cause)
+
+async def _close_failed(directories: BlobDirectories, folder: Path) -> None:
+    for directory in directories.each:
+        if directory.folder == folder and (cause := directory.monitor.status.cause):
+            await directories.take_out(directory, Event.CLOSED, cause)
 
 
 async def _mark(directories: BlobDirectories, directory_id: bytes, *, is_leaving: bool) -> None:

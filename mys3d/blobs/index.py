@@ -114,7 +114,8 @@ class Index:
         with contextlib.ExitStack() as undo:
             undo.callback(self._rows.close)
             self._load_state()
-            self._uses = self._load_uses()
+            rows = self.scan(_VOLUME, _END)
+            self._uses = {int.from_bytes(key[1:], "big"): Use._make(_USE.unpack(row)) for key, row in rows}
             self.held_bytes = sum(use.held_bytes for use in self._uses.values())
             undo.pop_all()
 
@@ -348,12 +349,6 @@ class Index:
             if len(totals) != _TOTALS.size:
                 raise IndexLost(f"{self._path}: the totals of shards have {len(totals)} bytes")
             self.shards = ShardTotals._make(_TOTALS.unpack(totals))
-
-    def _load_uses(self) -> dict[int, Use]:
-        found: dict[int, Use] = {}
-        for key, row in self.scan(_VOLUME, bytes([_VOLUME[0] + 1])):
-            found[int.from_bytes(key[1:], "big")] = Use._make(_USE.unpack(row))
-        return found
 
     def scan_marked(self, *edges: bytes) -> Iterator[tuple[bytes, bytes]]:
         """As `scan`, with the marks for which the disk had no room."""

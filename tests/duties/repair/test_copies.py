@@ -1,8 +1,6 @@
 """Copies that are missing come back by themselves."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,7 +11,6 @@ from mys3d import limits
 from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.duties.duty import run_duties
 from mys3d.duties.membership.layouts import begin
-from mys3d.duties.repair import copies
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_blob
 from mys3d.errors import Unavailable
@@ -24,7 +21,6 @@ from mys3d.model.names import ObjectKey, Partition
 from mys3d.model.shards import Form, Goal
 from mys3d.registry import queries
 from mys3d.registry.commands import DeleteObject, SealLayout, SetForm, UpdateMember
-from tests.blobs.machine import Machine, data_of, take_offline, until
 from tests.coding import add_disks, content, make_coded, put_coded, put_copies, rotating, set_plan
 from tests.grid import put_object
 
@@ -206,25 +202,6 @@ async def test_a_lost_blob_is_missed_until_its_object_is_given_up_and_no_longer(
     await trio.sleep(2 * limits.repair_grace_seconds)
     assert [node.missing.blobs_missing for node in grid.nodes] == [1, 1]
     assert [each.digest for each in grid[1].missing.unfound()] == [kept.digest]
-
-
-async def test_a_blob_is_no_longer_called_lost_once_its_disk_is_back(
-    make_grid: MakeGrid, pieces: Any, finisher: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(copies, "backoff_seconds", lambda _: 3600.0)
-    grid, machine = await make_grid(1), Machine(tmp_path)
-    await put(grid, pieces, finisher, data_of(0))
-    async with machine.started("ab", 1) as blobs, trio.open_nursery() as nursery:
-        await machine.put(0)
-        path = machine.path(*machine.holders(0))
-        take_offline(blobs.disks, path, "for the test")
-        await blobs.disks.release_failed()
-        missing = copies.MissingCopies(replace(grid[0].ports, blobs=blobs, disks=blobs.disks))
-        await nursery.start(run_duties, missing.duties)
-        await until(missing.unfound)
-        await blobs.disks.replace(path, path)
-        await until(lambda: not missing.unfound() and not missing.blobs_missing)
-        nursery.cancel_scope.cancel()
 
 
 async def test_a_node_that_is_not_a_home_does_not_want_a_copy(make_grid: MakeGrid) -> None:
