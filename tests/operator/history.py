@@ -11,8 +11,8 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from tests.harness.software import Release, Software
-from tests.operator.acts import ACTS, Act, clocks, disasters, disks, keeping, releases, stores  # noqa: F401 - they fill ACTS
+from tests.harness.software import TODAY, Release, Software
+from tests.operator.acts import ACTS, Act, clocks, declared, disasters, disks, keeping, releases, stores, takeovers  # noqa: F401 - they fill ACTS
 from tests.operator.inspection import (
     PATIENCE_SECONDS,
     REPLICATION_SECONDS,
@@ -36,7 +36,14 @@ FEATURES_AT_RISK: Final = {
     "clones": ("locks", "snapshots", "backups"),
     "imports": ("replication", "snapshots", "locks"),
 }
-MACHINES_COUNTS: Final = {"recoveries": (2, 3, 3, 3), "clones": (1,), "disks": (1, 1, 1, 1, 2, 3)}
+MACHINES_COUNTS: Final = {"recoveries": (2, 3, 3, 3), "clones": (1,), "disks": (1, 1, 1, 1, 2, 3), "takeovers": (1,)}
+# These hazards have dice of their own and spare the low seeds, whose histories the manual names and CI plays.
+FURTHER_SEED_MIN: Final = 100
+FURTHER_HAZARDS: Final = {  # the topics that each brings, and those of which it gets one
+    "managed files": ((), ("snapshots", "locks")),
+    "takeovers": ((), ("snapshots", "locks", "lifecycle", "backups")),
+    "clock steps": (("clocks", "locks"), ("snapshots", "snapshots", "backups", "lifecycle")),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,13 +55,19 @@ class Plan:
 
     @property
     def needs_minio(self) -> bool:
-        return bool(self.topics & {"replication", "imports", "remote backups"})
+        return bool(self.topics & {"replication", "imports", "remote backups", "takeovers"})
 
     def __str__(self) -> str:
         return f"seed {self.seed}, {self.machines_count} machines: {', '.join(sorted(self.topics))}"
 
 
 def plan_of(seed: int) -> Plan:
+    dice = Random(f"{seed}/further")
+    if seed >= FURTHER_SEED_MIN and dice.random() < 0.35:
+        hazard = dice.choice(sorted(FURTHER_HAZARDS))
+        brought, features = FURTHER_HAZARDS[hazard]
+        machines_count = dice.choice(MACHINES_COUNTS.get(hazard, (1, 1, 1, 2, 3)))
+        return Plan(seed, frozenset({hazard, *brought, dice.choice(features)}), machines_count, begins_earlier=False)
     dice = Random(f"{seed}/plan")
     hazard = dice.choice(sorted(FEATURES_AT_RISK))
     topics = {hazard, *dice.sample(FEATURES_AT_RISK[hazard], 2)}
@@ -84,8 +97,12 @@ def play(plan: Plan, world: World, earlier: list[Release], fetch: Callable[[Rele
 
 def _build(plan: Plan, world: World, software: Software) -> None:
     site, dice = world.site, world.dice
+    site.has_settable_clocks = "clock steps" in plan.topics
+    if "takeovers" in plan.topics and software == TODAY:  # no release has them
+        world.machines.append(site.machine(software, [world.outside.disk]))
+        takeovers.begin(world)
     has_disks = bool(plan.topics & {"disks", "clones"})
-    for number in range(1, plan.machines_count + 1):
+    for number in range(len(world.machines) + 1, plan.machines_count + 1):
         count = dice.choice([1, 1, 1, 2, 4]) if has_disks and plan.machines_count == 1 else 1
         machine = site.machine(software, [site.disk(f"n{number}-hdd{each}") for each in range(1, count + 1)])
         if has_disks:

@@ -7,10 +7,23 @@ import shutil
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from tests.harness.waiting import NotInTime, eventually
-from tests.operator.judge import ABSENT, DAY, PERIODS, RUN_SECONDS, Holdings, Objects, Promise, Series, Value, value_of
+from tests.operator.judge import (
+    ABSENT,
+    DAY,
+    PERIODS,
+    RUN_SECONDS,
+    Holdings,
+    Objects,
+    Pair,
+    Promise,
+    Series,
+    Value,
+    value_of,
+)
 from tests.operator.outside import REPLICAS
 from tests.operator.s3 import Client
 from tests.operator.site import Machine
@@ -58,6 +71,7 @@ def inspect(world: World) -> None:
             world.report(Promise.ACKNOWLEDGED, f"{refusal}, and status is {world.site.status(machine)['health']}")
             raise Abandoned from refusal
         world.site.note(f"# {refusal}")
+    _inspect_keys(world, machine)
     _inspect_health(world, machine)
     inspect_outside(world)
 
@@ -136,12 +150,18 @@ def count_periods(world: World, shelf: Shelf) -> None:
 def _inspect_scheduled_snapshots(world: World, machine: Machine) -> None:
     if (shelf := world.snapshots) is None:
         return
+    for name in (name for each in shelf.series.values() for name in each.locked_at(world.site.now() + RUN_SECONDS)):
+        world.site.ask(machine, "snapshot", "delete", BUCKET, name, "--yes", is_quiet=True)
     listed, client = list_snapshots(world, machine), world.site.client(machine)
-    holdings = world.judge.since(shelf.looked_at - RUN_SECONDS)
+    looked_at = shelf.looked_at
     count_periods(world, shelf)
     for period, series in shelf.series.items():
         for name in sorted(name for name in listed.keys() - shelf.names if listed[name]["schedule"] == period):
-            series.add(name, holdings.copy(), not shelf.is_doubtful)
+            # Its date tells whether it was taken before or after days on which the machines were off.
+            date = listed[name]["created_at"] / 1000
+            taken_at = date if date <= world.site.now() else looked_at - RUN_SECONDS
+            holdings = world.judge.since(min(looked_at, date) - RUN_SECONDS)
+            series.add(name, holdings, not shelf.is_doubtful, taken_at)
         world.judge.see_series("snapshot", series, listed)
         for name, member in series.members.items():
             if series.may_lose(member) or member.holdings is None:
@@ -150,6 +170,24 @@ def _inspect_scheduled_snapshots(world: World, machine: Machine) -> None:
             world.judge.compare(Promise.KEPT, f"in snapshot {name}", member.holdings.objects, seen)
             member.holdings.objects = {key: frozenset([value]) for key, value in seen.items()}
     shelf.names, shelf.is_doubtful = set(listed), not world.has_right_clocks
+
+
+def _inspect_keys(world: World, machine: Machine) -> None:
+    """Try every secret that a key has ever had. A breach is reported once."""
+    keys = world.judge.keys
+
+    def works(pair: Pair) -> bool:
+        return replace(world.site.client(machine), keys=pair).send("GET", KEYS[0]).status in (200, 404)
+
+    for pair in sorted(keys.working | keys.revoked):
+        if pair in keys.excused:
+            continue
+        if pair in keys.revoked and works(pair):
+            world.report(Promise.REVOKED, f"{pair[0]} works with the secret {pair[1]}")
+            keys.excused.add(pair)
+        elif pair in keys.working and not comes_true(partial(works, pair), SHORT_PATIENCE_SECONDS):
+            world.report(Promise.DECLARED, f"{pair[0]} is refused with the secret {pair[1]}")
+            keys.excused.add(pair)
 
 
 def _inspect_health(world: World, machine: Machine) -> None:

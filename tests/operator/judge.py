@@ -22,6 +22,7 @@ PERIODS: Final[Mapping[str, Callable[[float], float]]] = {
 
 Value = int | None  # the number of the write whose bytes an object has; None: there is no object
 Objects = dict[str, frozenset[Value]]  # BUCKET/KEY -> the values that it may have
+Pair = tuple[str, str]  # an access key and a secret
 ABSENT: Final[frozenset[Value]] = frozenset([None])
 
 
@@ -32,6 +33,8 @@ class Promise(StrEnum):
     KEPT = "what a schedule keeps is still there"
     OUTSIDE = "nothing outside is lost"
     PROTECTED = "protection is not lowered without a plan"
+    REVOKED = "a revoked key does not work again without an acknowledgement"
+    DECLARED = "a declared key works"
     HEALTHY = "what status says is true"
     AVAILABLE = "a cluster with which nothing is wrong does what the manual describes"
 
@@ -86,6 +89,7 @@ class Kept:
     holdings: Holdings | None  # None: the judge did not follow the cluster that made it
     run: int  # the number of the run that made it
     extras_count: int = 0  # later members of its series for which no run was due
+    taken_at: float = 0.0  # or later
 
 
 @dataclass(slots=True)
@@ -100,19 +104,57 @@ class Series:
     runs_count: int = 0
     made_count: int = 0
     members: dict[str, Kept] = field(default_factory=dict)
+    lock_seconds: int = 0  # of each member, from the time at which it was taken
 
-    def add(self, name: str, holdings: Holdings | None, is_promised: bool) -> None:
+    def add(self, name: str, holdings: Holdings | None, is_promised: bool, taken_at: float = 0.0) -> None:
         if is_promised and self.made_count < self.runs_count:
             self.made_count += 1
         else:
             for member in self.members.values():
                 member.extras_count += 1
         if is_promised:
-            self.members[name] = Kept(holdings, self.made_count)
+            self.members[name] = Kept(holdings, self.made_count, taken_at=taken_at)
+
+    def locked_at(self, time: float) -> list[str]:
+        return [name for name, each in self.members.items() if self.lock_seconds > max(0, time - each.taken_at)]
 
     def may_lose(self, member: Kept) -> bool:
         later_count = self.runs_count - member.run
         return self.keep is not None and later_count >= 1 and later_count + member.extras_count >= self.keep
+
+
+@dataclass(slots=True)
+class Keys:
+    """The access keys of a managed file. A pair is revoked once it should not work, until that is acknowledged."""
+
+    entries: Mapping[str, str] = field(default_factory=dict)  # of the present revision: the given secret, or ""
+    given: dict[str, str] = field(default_factory=dict)  # the last entry of each key, also of a removed one
+    secrets: dict[str, str] = field(default_factory=dict)  # of the keys that exist
+    disabled: set[str] = field(default_factory=set)  # by hand
+    working: set[Pair] = field(default_factory=set)
+    revoked: set[Pair] = field(default_factory=set)
+    excused: set[Pair] = field(default_factory=set)  # a breach was reported
+
+    def follow(self, entries: Mapping[str, str], generated: Mapping[str, str], acknowledged: Iterable[str]) -> None:
+        """A revision was applied. What was rotated or deleted by hand stays so until its entry says otherwise."""
+        allowed = {entry for _, word, entry in map(str.split, acknowledged) if word in ("enable", "secret")}
+        for key, given in entries.items():
+            is_allowed = f"keys.{key}" in allowed
+            if key in generated:
+                self.secrets[key] = generated[key]
+            elif given and (given != self.given.get(key) or (is_allowed and key not in self.secrets)):
+                self.secrets[key] = given
+            if is_allowed and key in self.secrets:
+                self.revoked.discard((key, self.secrets[key]))
+        self.entries = entries
+        self.given.update(entries)
+        self.settle()
+
+    def settle(self) -> None:
+        pairs = set(self.secrets.items())
+        wanted = {pair for pair in pairs if pair[0] in self.entries and pair[0] not in self.disabled}
+        self.revoked |= (self.working | pairs) - wanted
+        self.working = wanted - self.revoked
 
 
 @dataclass
@@ -120,6 +162,7 @@ class Judge:
     now: Callable[[], float]  # the true time, whatever the machines believe
     report: Callable[[Promise, str], None]
     holdings: Holdings = field(default_factory=Holdings)
+    keys: Keys = field(default_factory=Keys)
     _count: int = 0
     _moments: list[tuple[float, Holdings]] = field(default_factory=list)  # what was owed until that time
     _written: dict[str, set[int]] = field(default_factory=dict)
@@ -173,9 +216,12 @@ class Judge:
             owed.update({name: frozenset([value]) for name, value in wrong.items()})
 
     def see_series(self, what: str, series: Series, names: Iterable[str]) -> None:
+        locked = series.locked_at(self.now())
         for name in sorted(set(series.members) - set(names)):
             member = series.members.pop(name)
-            if not series.may_lose(member):
+            if name in locked:
+                self.report(Promise.LOCKED, f"{what} {name} is gone within its lock of {series.lock_seconds // DAY} d")
+            elif not series.may_lose(member):
                 later = f"{series.runs_count - member.run} later runs were due or requested"
                 self.report(Promise.KEPT, f"{what} {name} is gone; {series.keep or 'all'} are kept, and {later}")
 

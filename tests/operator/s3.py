@@ -33,6 +33,7 @@ class Client:
     port: int
     shift_seconds: int = 0
     keys: tuple[str, str] = (ACCESS_KEY, SECRET_KEY)
+    service: str = "s3"
 
     @property
     def url(self) -> str:
@@ -57,7 +58,7 @@ class Client:
             signed["Content-MD5"] = b64encode(hashlib.md5(body).digest()).decode()
         request = AWSRequest(method, f"{self.url}/{path}", signed)
         request.context["timestamp"] = date
-        signer = S3SigV4Auth(Credentials(*self.keys), "s3", "us-east-1")
+        signer = S3SigV4Auth(Credentials(*self.keys), self.service, "us-east-1")
         signature = signer.signature(signer.string_to_sign(request, signer.canonical_request(request)), request)
         names = signer.signed_headers(signer.headers_to_sign(request))
         parts = f"Credential={signer.scope(request)}, SignedHeaders={names}, Signature={signature}"

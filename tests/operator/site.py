@@ -62,6 +62,7 @@ class Site:
     def __init__(self, top: Path) -> None:
         self.top = top
         self.skipped_seconds = 0  # the true time is this far ahead of the clock of the computer that plays the history
+        self.has_settable_clocks = False  # the clock of a node can be set while it runs
         self._machines: list[Machine] = []
         self._began = time.monotonic()
 
@@ -111,10 +112,20 @@ class Site:
         return Client(machine.node.port, self.skipped_seconds + machine.error_seconds)
 
     def boot(self, machine: Machine, *options: str, token: str | None = None) -> None:
-        machine.node.start(*options, token=token, **self._settings(machine))
+        settings = self._settings(machine)
+        if self.has_settable_clocks:  # without FAKETIME, libfaketime follows a file in the home directory
+            settings |= shifted_clock(1) | {"FAKETIME_CACHE_DURATION": "1"}
+            del settings["FAKETIME"]
+            self.set_clock(machine)
+        machine.node.start(*options, token=token, **settings)
         words = [str(word) for word in machine.node.process.args]
         words = ["TOKEN" if word == token else word for word in words[words.index("mys3d") + 1 :]]
         self.note(f"{self._prompt(machine)} {shlex.join(word for word in words if word != TIED_TO_PIPE)} &")
+
+    def set_clock(self, machine: Machine) -> None:
+        """Give its node the present error within 2 s. The monotonic clock stays."""
+        (new := self.top / machine.name / "clock").write_text(f"{self.skipped_seconds + machine.error_seconds:+d}\n")
+        new.replace(new.with_name(".faketimerc"))
 
     def serves(self, machine: Machine, seconds: float = READY_SECONDS) -> bool:
         node = machine.node

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.harness.software import ROOT
-from tests.operator.history import FEATURES_AT_RISK, plan_of
-from tests.operator.judge import DAY, GARBLED, PERIODS, Holdings, Judge, Promise, Series, Value, body_of, value_of
+from tests.operator.history import FEATURES_AT_RISK, FURTHER_HAZARDS, FURTHER_SEED_MIN, plan_of
+from tests.operator.judge import DAY, GARBLED, PERIODS, Holdings, Judge, Keys, Promise, Series, Value, body_of, value_of
 
 KEY = "data/key"
 
@@ -103,6 +103,36 @@ def test_a_kept_member_gives_way_only_to_runs_that_were_due(
     assert court.breaches == ([] if may_go else [Promise.KEPT])
 
 
+@pytest.mark.parametrize(("days", "breaches"), [(1, [Promise.LOCKED]), (3, [])])
+def test_a_member_that_later_runs_have_replaced_stays_for_its_lock(days: int, breaches: list[Promise]) -> None:
+    court, series = Court(time=days * DAY), Series(1, runs_count=1, lock_seconds=2 * DAY)
+    series.add("first", Holdings(), is_promised=True, taken_at=0)
+    series.runs_count += 1
+    court.judge.see_series("snapshot", series, [])
+    assert court.breaches == breaches
+
+
+@pytest.mark.parametrize(
+    ("line", "works"), [("3 secret keys.K", True), ("3 secret keys.L", False), ("3 disable keys.K", False)]
+)
+def test_a_former_secret_works_again_only_with_its_acknowledgement(line: str, works: bool) -> None:
+    keys = Keys()
+    for secret, lines in (("first", []), ("second", []), ("first", [line])):
+        keys.follow({"K": secret}, {}, lines)
+    assert keys.working == ({("K", "first")} if works else set())
+    assert keys.revoked == {("K", "first"), ("K", "second")} - keys.working
+
+
+def test_a_secret_that_was_rotated_by_hand_stays_until_the_file_has_a_new_one() -> None:
+    keys = Keys()
+    keys.follow({"K": "given"}, {}, [])
+    keys.secrets["K"] = "rotated"
+    keys.follow({"K": "given"}, {}, [])
+    assert (keys.working, keys.revoked) == ({("K", "rotated")}, {("K", "given")})
+    keys.follow({"K": "new"}, {}, [])
+    assert keys.working == {("K", "new")}
+
+
 def test_a_week_begins_on_monday() -> None:
     monday = 4 * DAY  # 5 January 1970
     assert PERIODS["weekly"](monday - 1) != PERIODS["weekly"](monday) == PERIODS["weekly"](monday + 7 * DAY - 1)
@@ -128,3 +158,9 @@ def test_a_few_seeds_cover_every_topic_and_size() -> None:
     topics = {*FEATURES_AT_RISK, *(each for features in FEATURES_AT_RISK.values() for each in features)}
     assert topics <= {topic for plan in plans for topic in plan.topics}
     assert {plan.machines_count for plan in plans} == {1, 2, 3}
+
+
+def test_the_further_hazards_spare_the_seeds_that_the_manual_names() -> None:
+    low, high = range(FURTHER_SEED_MIN), range(FURTHER_SEED_MIN, FURTHER_SEED_MIN + 20)
+    assert not {topic for seed in low for topic in plan_of(seed).topics} & set(FURTHER_HAZARDS)
+    assert {topic for seed in high for topic in plan_of(seed).topics} >= set(FURTHER_HAZARDS)

@@ -2,7 +2,7 @@
 
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from random import Random
@@ -39,6 +39,14 @@ class Clone:
     holdings: Holdings
 
 
+@dataclass(slots=True)
+class Takeover:
+    imported: dict[str, Value]  # what MinIO had when each object was last imported
+    offered: set[Value] = field(default_factory=set)  # the writes in MinIO that an update may have imported
+    is_updating: bool = False  # at the next start
+    may_delete: bool = True  # an update, what MinIO no longer has
+
+
 @dataclass
 class World:
     site: Site
@@ -58,6 +66,7 @@ class World:
     is_paused: bool = False  # by a restore or a recovery
     is_time_confirmed: bool = True
     is_tiered: bool = False
+    retention_seconds: int = 0  # the default of the bucket with locks
 
     snapshots: Shelf | None = None  # None: there is no schedule
     backups: dict[str, Shelf] = field(default_factory=dict)  # by destination
@@ -66,6 +75,9 @@ class World:
     is_replicated: bool = False
     is_replica_comparable: bool = True  # False: the cluster or the target has gone back in time
     source: dict[str, Value] = field(default_factory=dict)  # what the clients of the store to import have left there
+    takeover: Takeover | None = None
+    revisions: list[dict[str, str]] = field(default_factory=list)  # the entries of each that was applied
+    owners: dict[str, str] = field(default_factory=dict)  # access key -> the present name of its user
 
     def __post_init__(self) -> None:
         self.judge = Judge(self.site.now, self.report)
@@ -118,11 +130,11 @@ class World:
         """As `ask`, for a command that a cluster in order does not refuse."""
         return self.expect(self.ask(*words), f"`mys3d {' '.join(map(str, words))}`")
 
-    def boot(self, *machines: Machine) -> None:
+    def boot(self, *machines: Machine, options: Sequence[str] = ()) -> None:
         """Start these machines, or all. With right clocks they have to serve. Raises Abandoned."""
         machines = machines or tuple(self.machines)
         for machine in machines:
-            self.site.boot(machine)
+            self.site.boot(machine, *options)
         for machine in machines:
             is_serving = self.site.serves(machine, READY_SECONDS if self.has_right_clocks else DOUBTFUL_SECONDS)
             if not is_serving and self.has_right_clocks:
@@ -161,13 +173,12 @@ class World:
         self.judge.wrote(name, value, is_ok)
         return is_ok
 
-    def write_locked(self, seconds: int) -> str | None:
-        """Store a version with a COMPLIANCE lock. Returns its path, unless it was refused."""
-        value, until = self.judge.next_number(), int(self.site.now()) + seconds
-        response = self.send(
-            self.site.client(self.first), "PUT", f"{VAULT}/v{value}", value, x_amz_object_lock_mode="COMPLIANCE",
-            x_amz_object_lock_retain_until_date=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(until)),
-        )  # fmt: skip
+    def write_locked(self, seconds: int = 0) -> str | None:
+        """Store a version with a COMPLIANCE lock, for 0 s the bucket's default. Returns its path, unless refused."""
+        value, until = self.judge.next_number(), int(self.site.now()) + (seconds or self.retention_seconds)
+        date = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(until))
+        lock = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": date} if seconds else {}
+        response = self.send(self.site.client(self.first), "PUT", f"{VAULT}/v{value}", value, **lock)
         if not response.is_ok or "x-amz-version-id" not in response.headers:
             return None
         path = f"{VAULT}/v{value}?versionId={response.headers['x-amz-version-id']}"
@@ -181,3 +192,5 @@ class World:
                 return
         if "locks" in self.topics and self.has_right_clocks and self.dice.random() < 0.6:
             self.write_locked(self.dice.choice([3600, 2 * 86_400, 90 * 86_400]))
+        if self.retention_seconds and self.has_right_clocks:
+            self.write_locked()

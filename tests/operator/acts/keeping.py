@@ -12,11 +12,15 @@ from tests.operator.inspection import (
 from tests.operator.judge import DAY, PERIODS, Series, Snapshot
 from tests.operator.outside import BACKUPS
 from tests.operator.site import REFUSED
-from tests.operator.world import BUCKET, Shelf, World
+from tests.operator.world import BUCKET, VAULT, Shelf, World
 
 RULE = (
     b"<LifecycleConfiguration><Rule><ID>old</ID><Filter></Filter><Status>Enabled</Status>"
     b"<Expiration><Days>180</Days></Expiration></Rule></LifecycleConfiguration>"
+)
+RETENTION = (
+    b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+    b"<Mode>COMPLIANCE</Mode><Days>2</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
 )
 
 
@@ -43,6 +47,26 @@ def lock_a_snapshot(world: World) -> None:
     if world.require("snapshot", "create", BUCKET, name, "--lock", f"{days}d", "--yes"):
         world.judge.holdings.snapshots[name] = Snapshot(dict(world.judge.holdings.objects), until)
         inspect_end_of_lock(world, name, until)
+
+
+@act("clock steps", 4, 2, lambda world: is_calm(world) and world.snapshots)
+def lengthen_the_locks_of_the_schedule(world: World) -> None:
+    """They cover the snapshots that exist, too. The alarm stays off, because the clients overwrite so much."""
+    series = world.snapshots.series
+    days = max(each.lock_seconds for each in series.values()) // DAY + world.dice.choice([1, 2, 4])  # 240 hours fit
+    words = [word for period in series for word in (f"--lock-{period}", f"{days}d")]
+    if world.require("snapshot", "schedule", BUCKET, *words, "--alarm", 0, "--yes"):
+        for each in series.values():
+            each.lock_seconds = days * DAY
+
+
+@act("clock steps", SETUP, 1, is_calm)
+def retain_by_default(world: World) -> None:
+    client = world.site.client(world.first)
+    status = client.send("PUT", f"{VAULT}?object-lock", RETENTION).status
+    world.site.note(f"curl -X PUT -d '{RETENTION.decode()}' {client.url}/{VAULT}?object-lock  # {status}")
+    if world.expect(status == 200, "a default retention"):
+        world.retention_seconds = 2 * DAY
 
 
 @act("lifecycle", SETUP, 1, is_calm)

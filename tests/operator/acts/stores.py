@@ -31,7 +31,7 @@ def empty_the_target(world: World) -> None:
     world.expect(world.ask("replicate", "resync", BUCKET, "--yes") or world.judge.may_lack("replication"), "a resync")
 
 
-def _use_the_source(world: World) -> None:
+def use_the_source(world: World) -> None:
     for name in (f"{bucket}/s{number}" for bucket in SOURCES for number in world.dice.sample(range(8), 4)):
         value: Value = None if world.source.get(name) and world.dice.random() < 0.2 else world.judge.next_number()
         assert world.send(world.outside.client, "DELETE" if value is None else "PUT", name, value).is_ok
@@ -42,7 +42,7 @@ def _use_the_source(world: World) -> None:
 def import_the_other_store(world: World) -> None:
     """Over a slow link, so that an accident can happen meanwhile."""
     link = world.outside.link
-    _use_the_source(world)
+    use_the_source(world)
     accident = world.dice.choice([None, _lose_power, _restart_without_the_disk, _restart_without_the_disk])
     if is_first := world.done["import the other store"] == 1:  # it has nothing to lose yet
         accident = None
