@@ -212,17 +212,19 @@ def test_the_blobs_of_an_unmounted_disk_are_not_found_damaged(directory: VolumeS
 def test_the_blobs_beyond_the_end_of_a_shortened_volume_are_found_damaged_and_can_be_put_again(
     open_directory: Callable[[], VolumeStorage], new_blob: Write, kept_bytes: int, bytes_max: int
 ) -> None:
-    first, blobs = open_directory(), [new_blob(seed, 200_000) for seed in range(6)]
+    """A start does not notice this cut: 0.13 has sealed the volume, and what it holds would fit into the rest."""
+    first, blobs = open_directory(), [new_blob(seed, 200_000) for seed in range(8)]
     first.commit(blobs)
     first.seal(lambda _: True)
-    first.forget(blobs[0].key)
-    os.truncate(first.folder / "00000001.volume", first.index.find(blobs[3].key).offset + kept_bytes)
+    first.index._rows.delete(b"w" + (1).to_bytes(4, "big"))
+    first.forget(*(each.key for each in blobs[:3]))
+    os.truncate(first.folder / "00000001.volume", first.index.find(blobs[5].key).offset + kept_bytes)
     first.close()
     second = open_directory()
     assert sorted(bad.key for step in all_steps(second, bytes_max) for bad in step.bad) == sorted(
-        each.key for each in blobs[3:]
+        each.key for each in blobs[5:]
     )
-    second.commit(blobs[3:])
+    second.commit(blobs[5:])
     assert (reclaiming.punch_dead(second), found_bad(all_steps(second, bytes_max))) == (3, set())
     second.close()
 
