@@ -37,6 +37,7 @@ _SHARDS: Final = b"t"  # the totals of shards; absent if there never was one
 STATE: Final = b"s"  # the one row about the index itself
 _VOLUME: Final = b"v"  # one row for each volume that was indexed, until its file is removed
 _END: Final = b"w"  # where a sealed volume ends; absent if 0.13 has sealed it
+_SCANNED: Final = b"x"  # the size of a volume that was sealed already when its records were indexed
 PLACE: Final = struct.Struct("<IQIBQ")  # volume, offset, length, flags, touch
 FLAGS_AT: Final = struct.calcsize("<IQI")
 POSITION: Final = struct.Struct("<I16sIQQ")  # format, directory, volume, offset, blobs count
@@ -143,6 +144,17 @@ class Index:
             row = self._get(_END + volume.to_bytes(4, "big"))
         return RECORDS_START + self.use_of(volume).held_bytes if row is None else int.from_bytes(row, "little")
 
+    def has_grown(self, volume: int, size: int) -> bool:
+        """True if the file of a sealed volume was shorter when its records were indexed."""
+        with translated(self._path, self.on_lost):
+            row = self._get(_SCANNED + volume.to_bytes(4, "big"))
+        return row is not None and size > int.from_bytes(row, "little")
+
+    def note_scanned(self, volume: int, size: int) -> None:
+        """Keep the size of a sealed volume for `has_grown`."""
+        with self._lock, translated(self._path, self.on_lost):
+            self._rows.put(_SCANNED + volume.to_bytes(4, "big"), size.to_bytes(8, "little"), self._unlogged)
+
     def find(self, key: Key) -> Place | None:
         """Return the place of a held blob. None: it is not held, or quarantined."""
         place = self._row(key)
@@ -233,8 +245,8 @@ class Index:
         with self._lock:
             batch = WriteBatch(raw_mode=True)
             for volume in volumes:
-                batch.delete(_VOLUME + volume.to_bytes(4, "big"))
-                batch.delete(_END + volume.to_bytes(4, "big"))
+                for kind in (_VOLUME, _END, _SCANNED):
+                    batch.delete(kind + volume.to_bytes(4, "big"))
             with translated(self._path, self.on_lost):
                 self._rows.write(batch, self._unlogged)
             for volume in volumes:

@@ -14,7 +14,7 @@ import structlog
 from mys3d import limits
 from mys3d.blobs import record, volume
 from mys3d.blobs.identity import Identity
-from mys3d.blobs.index import Index, IndexLost, IndexStuck, Place, Position, remove
+from mys3d.blobs.index import QUARANTINED, Index, IndexLost, IndexStuck, Place, Position, remove
 from mys3d.blobs.record import Key, RecordHeader
 from mys3d.blobs.scan import Scan, is_intact, scan
 from mys3d.blobs.shelf import Shelf
@@ -81,8 +81,10 @@ def recover(index: Index, volumes: Shelf) -> Recovered:
     numbers = volumes.numbers()
     for number in (number for number in numbers if number >= known.volume):
         start = known.offset if number == known.volume else record.RECORDS_START
-        rows = _Rows(index, volumes, number)
         with volumes.pinned(number) as target:
+            rows = _Rows(index, volumes, number, target.size)
+            if number != numbers[-1]:
+                index.note_scanned(number, target.size)
             found: Scan = scan(target, start, start, number != numbers[-1], rows.take)
             target.end = found.end
             end = found.end if number == numbers[-1] else min(found.end, target.size)  # or it stays too short
@@ -103,18 +105,20 @@ def delete_all(folder: Path) -> None:
 class _Rows:
     """Writes the rows of one volume to the index in batches."""
 
-    def __init__(self, index: Index, volumes: Shelf, number: int) -> None:
+    def __init__(self, index: Index, volumes: Shelf, number: int, size: int) -> None:
         self.records_count = 0
         self._index = index
         self._volumes = volumes
         self._number = number
+        self._size = size
         self._rows: list[tuple[Key, Place]] = []
 
     def take(self, header: RecordHeader) -> None:
         self.records_count += 1
         if (key := header.key) is None:
             return
-        self._rows.append((key, Place(self._number, header.offset, header.length, 0, 0)))
+        is_cut = header.offset + record.header_bytes(header.length) + header.length > self._size
+        self._rows.append((key, Place(self._number, header.offset, header.length, QUARANTINED if is_cut else 0, 0)))
         if len(self._rows) >= limits.index_rows_max:
             self.write(header.offset + record.record_bytes(header.length))
 
@@ -150,5 +154,6 @@ def _shortened(index: Index, volumes: Shelf) -> list[int]:
 
 
 def _returned(index: Index, volumes: Shelf) -> list[int]:
-    """The volumes that are back since the index was built without them. Compaction would remove them as empty."""
-    return [each for each in volumes.numbers() if not index.covers(each) and volumes[each].end > record.RECORDS_START]
+    """The volumes that are back, or whole again, since the index was built. Compaction would drop what it lacks."""
+    sizes = {each: volumes[each].end for each in volumes.numbers() if volumes[each].end > record.RECORDS_START}
+    return [each for each, size in sizes.items() if not index.covers(each) or index.has_grown(each, size)]

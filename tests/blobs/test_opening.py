@@ -4,7 +4,7 @@ import os
 import resource
 import shutil
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import pytest
 
@@ -98,6 +98,32 @@ def test_a_shortened_sealed_volume_holds_no_blobs_beyond_its_end(
     second.close()
     monkeypatch.setattr(opening, "remove", lambda _: pytest.fail("the index is rebuilt at each start"))
     open_directory().close()
+
+
+@pytest.mark.parametrize("kept_bytes", [0, 40, 5_000], ids=["between records", "in a header", "in the data"])
+@pytest.mark.parametrize("kept_count", [0, 3])
+def test_a_shortened_volume_holds_only_whole_blobs_and_all_of_them_once_it_is_copied_again(
+    open_directory: Open, new_blob: Write, monkeypatch: pytest.MonkeyPatch, kept_bytes: int, kept_count: int
+) -> None:
+    first, blobs = open_directory(), [new_blob(seed, 100_000) for seed in range(6)]
+    first.commit(blobs)
+    keys, path = [blob.key for blob in blobs], first.shelf[1].path
+    cut = first.index.find(keys[kept_count]).offset + kept_bytes
+    assert first.seal(lambda _: True)
+    first.close()
+    whole = path.read_bytes()
+
+    def held() -> list[bytes]:
+        open_directory().close()
+        with monkeypatch.context() as patch:
+            patch.setattr(opening, "remove", lambda _: pytest.fail("the index is rebuilt at each start"))
+            with closing(open_directory()) as again:
+                return [key for key in keys if again.index.find(key) is not None]
+
+    os.truncate(path, cut)
+    assert held() == keys[:kept_count]
+    path.write_bytes(whole)
+    assert held() == keys, "compaction would drop the others as dead"
 
 
 @contextmanager
