@@ -105,6 +105,7 @@ class Index:
         self._get = self._rows.get
         self._unlogged = WriteOptions()
         self._unlogged.disable_wal = True  # type: ignore[method-assign, assignment]  # the stub declares a method
+        self.sizes = SealedSizes(path, self._rows, self._unlogged)
         self._uncached = ReadOptions()  # for scans, which would push the blocks of lookups out of the cache
         self._uncached.fill_cache(False)  # type: ignore[call-arg]  # the stub lacks the argument
         self._filter: KeyFilter | None = None  # of the rows of whole copies
@@ -137,23 +138,6 @@ class Index:
 
     def use_of(self, volume: int) -> Use:
         return self._uses.get(volume, _UNUSED)
-
-    def size_min(self, volume: int) -> int:
-        """The size below which the file of a sealed volume has lost records."""
-        with translated(self._path, self.on_lost):
-            row = self._get(_END + volume.to_bytes(4, "big"))
-        return RECORDS_START + self.use_of(volume).held_bytes if row is None else int.from_bytes(row, "little")
-
-    def has_grown(self, volume: int, size: int) -> bool:
-        """True if the file of a sealed volume was shorter when its records were indexed."""
-        with translated(self._path, self.on_lost):
-            row = self._get(_SCANNED + volume.to_bytes(4, "big"))
-        return row is not None and size > int.from_bytes(row, "little")
-
-    def note_scanned(self, volume: int, size: int) -> None:
-        """Keep the size of a sealed volume for `has_grown`."""
-        with self._lock, translated(self._path, self.on_lost):
-            self._rows.put(_SCANNED + volume.to_bytes(4, "big"), size.to_bytes(8, "little"), self._unlogged)
 
     def find(self, key: Key) -> Place | None:
         """Return the place of a held blob. None: it is not held, or quarantined."""
@@ -384,6 +368,34 @@ class Index:
                 cursor.seek(start)
                 yield from rows_while(cursor, cursor.next, stop.__gt__)
                 cursor.status()
+
+
+class SealedSizes:
+    """What an index knows of the sizes of sealed volumes. Used only while its directory is opened."""
+
+    def __init__(self, path: Path, rows: Rdict, unlogged: WriteOptions) -> None:
+        self._path = path
+        self._rows = rows
+        self._unlogged = unlogged
+
+    def has_shrunk(self, volume: int, size: int, use: Use) -> bool:
+        """True if a file of this size has lost records."""
+        end = self._read(_END, volume)
+        return size < (RECORDS_START + use.held_bytes if end is None else end)
+
+    def has_grown(self, volume: int, size: int) -> bool:
+        """True if the file was shorter when its records were indexed."""
+        scanned = self._read(_SCANNED, volume)
+        return scanned is not None and size > scanned
+
+    def note_scanned(self, volume: int, size: int) -> None:
+        with translated(self._path):
+            self._rows.put(_SCANNED + volume.to_bytes(4, "big"), size.to_bytes(8, "little"), self._unlogged)
+
+    def _read(self, kind: bytes, volume: int) -> int | None:
+        with translated(self._path):
+            row = self._rows.get(kind + volume.to_bytes(4, "big"))
+        return None if row is None else int.from_bytes(row, "little")
 
 
 class _Change:

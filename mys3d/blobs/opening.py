@@ -84,7 +84,7 @@ def recover(index: Index, volumes: Shelf) -> Recovered:
         with volumes.pinned(number) as target:
             rows = _Rows(index, volumes, number, target.size)
             if number != numbers[-1]:
-                index.note_scanned(number, target.size)
+                index.sizes.note_scanned(number, target.size)
             found: Scan = scan(target, start, start, number != numbers[-1], rows.take)
             target.end = found.end
             end = found.end if number == numbers[-1] else min(found.end, target.size)  # or it stays too short
@@ -150,10 +150,10 @@ def _reaches(position: Position, volumes: Shelf) -> bool:
 def _shortened(index: Index, volumes: Shelf) -> list[int]:
     """The sealed volumes in use that have lost their last records, as after an interrupted copy of the disk."""
     sealed = (each for each in sorted(index.volumes) if each < index.position.volume and each in volumes)
-    return [each for each in sealed if volumes[each].end < index.size_min(each)]
+    return [each for each in sealed if index.sizes.has_shrunk(each, volumes[each].end, index.use_of(each))]
 
 
 def _returned(index: Index, volumes: Shelf) -> list[int]:
     """The volumes that are back, or whole again, since the index was built. Compaction would drop what it lacks."""
     sizes = {each: volumes[each].end for each in volumes.numbers() if volumes[each].end > record.RECORDS_START}
-    return [each for each, size in sizes.items() if not index.covers(each) or index.has_grown(each, size)]
+    return [each for each, size in sizes.items() if not index.covers(each) or index.sizes.has_grown(each, size)]
