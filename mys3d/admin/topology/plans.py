@@ -242,7 +242,9 @@ def describe_tolerance(tolerance: Tolerance) -> Message:
         nodes = tolerance.nodes_without_loss
         return Message("plans.survives-nodes-only", nodes=nodes) if nodes else Message("plans.survives-nothing")
     loss, disks, nodes = _survived_loss(tolerance), tolerance.disks, tolerance.nodes
-    if (disks, nodes) == (tolerance.disks_without_loss, tolerance.nodes_without_loss):
+    # No figure says whether requests continue without a machine and disks at once.
+    names_both = 0 < tolerance.nodes_without_loss < tolerance.failures_without_loss
+    if (disks, nodes) == (tolerance.disks_without_loss, tolerance.nodes_without_loss) and not names_both:
         return Message("plans.requests-continue", loss=loss)
     reads_continue = tolerance.nodes_for_reads > nodes
     if not disks and not nodes:

@@ -8,6 +8,7 @@ import pytest
 from mys3d.admin.calls import StorageProgress
 from mys3d.admin.topology.estimates import seconds_for
 from mys3d.admin.topology.plans import Stored, describe_tolerance, lowered, progress_of, setup_of
+from mys3d.health.states import Tolerance
 from mys3d.health.tolerance import planned_tolerance
 from mys3d.messages.wire import to_plain
 from mys3d.ports import DiskCopies, Mirror, Mirrors
@@ -36,6 +37,12 @@ ROOM = directory().room_bytes
 )
 def test_what_is_survived_is_said_with_whether_requests_continue(disks, failures, more, words):
     assert str(describe_tolerance(planned_tolerance(disks, failures, **more))) == words
+
+
+def test_requests_are_not_promised_without_a_machine_and_a_disk_at_once():
+    """Of machines with 2, 2 and 1 disks, that loss can leave one voter."""
+    tolerance = Tolerance(nodes=1, disks=2, nodes_without_loss=1, disks_without_loss=2, failures_without_loss=2)
+    assert str(describe_tolerance(tolerance)).endswith("and 1 disk; requests continue without 2 disks or 1 machine")
 
 
 def test_every_figure_that_becomes_lower_is_named():
