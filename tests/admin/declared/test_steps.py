@@ -305,3 +305,15 @@ async def test_a_pending_change_of_a_declared_schedule_is_reported(node: Node) -
     for revision in (1, 2):
         done = await revise(node, revision, content)
         assert left_as_it_is(done) == [("snapshots", "about to become none", "3 daily locked for 2d")]
+
+
+async def test_a_removed_key_returns_with_the_secret_that_it_got_by_hand(node: Node) -> None:
+    await revise(node, 1, APP)
+    await users.rotate_secrets(*node, calls.RotateSecrets(("app",)))
+    rotated = secret(node)
+    await revise(node, 2, {})
+    await agreed(node, 3, APP)
+    assert secret(node) == rotated != "first-secret"
+    await revise(node, 4, {})
+    await agreed(node, 5, {"users": {"app": {"secret": "second-secret"}}})
+    assert secret(node) == "second-secret"
