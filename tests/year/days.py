@@ -10,7 +10,7 @@ from typing import Final
 
 from tests.harness.software import TODAY, Software
 from tests.operator.site import Disk
-from tests.year.figures import Figures, allocated_mb, cpu_seconds, memory_mb
+from tests.year.figures import Figures, allocated_mb, cpu_seconds, memory_mb, rows_and_outcomes_mb
 from tests.year.home import Home, wait_until_idle
 from tests.year.restic import Documents, Restic
 
@@ -93,6 +93,7 @@ class Year:
     def _pass_the_night(self) -> None:
         for hour, minute in (*NIGHT, (12, 0)):
             self.home.go_to(self.machine, hour, minute)
+        assert self.machine.node.is_running, self.machine.node.log_tail()
 
     def _write_logs(self) -> None:
         """New objects, an overwrite, and an upload that is never completed. Only lifecycle rules delete them."""
@@ -110,6 +111,7 @@ class Year:
         return Figures(
             allocated_mb(volumes),
             allocated_mb(set(files).difference(volumes, logs)),
+            *rows_and_outcomes_mb(self.machine.disks[0].path / "registry"),
             allocated_mb(logs),
             allocated_mb(self.destination.rglob("*")),
             memory_mb(self.machine.node.pid),

@@ -3,6 +3,7 @@
 Invariant: the clocks move only while the node is idle. Otherwise a request or a disk would seem to hang for hours.
 """
 
+import resource
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -16,11 +17,15 @@ from tests.operator.site import Machine, Site
 WORK_SECONDS_MAX: Final = 600.0
 LOOK_SECONDS: Final = 0.01
 IDLE_LOOKS_COUNT: Final = 4
+# The load is small. With these, the caches and the log in memory are full within weeks, and only a leak keeps growing.
+MEMORY_BYTES: Final = 2 << 30
+LOG_ENTRIES_COUNT: Final = 500
 
 
 class Home(Site):
     def __init__(self, top: Path) -> None:
         super().__init__(top)
+        resource.setrlimit(resource.RLIMIT_RSS, (MEMORY_BYTES, MEMORY_BYTES))  # the node sizes its caches by it
         self._clock = DrivenClock(top / "clock")
 
     def go_to(self, machine: Machine, hour: int, minute: int = 0) -> None:
@@ -31,6 +36,9 @@ class Home(Site):
         if machine.node.is_running:
             machine.node.is_ready()  # the request wakes it, so that it notices its timers
             wait_until_idle(machine)
+
+    def _settings(self, machine: Machine) -> dict[str, str]:
+        return super()._settings(machine) | {"MYS3D_LOG_KEEP_ENTRIES": str(LOG_ENTRIES_COUNT)}
 
     def _time_settings(self, machine: Machine) -> dict[str, str]:
         return self._clock.settings
