@@ -61,8 +61,8 @@ def cpu_seconds(pid: int) -> float:
 def grown(early: Sequence[Figures], late: Sequence[Figures]) -> list[str]:
     """The figures that have grown by more than `GROWTH_MAX`.
 
-    The speed of a machine varies, so the CPU time of the maintenance is taken relative to that of restic. The files of the
-    metadata are taken relative to all rows.
+    The speed of a machine varies, so the CPU time of the maintenance is taken relative to that of restic.
+    The files of the metadata are taken relative to all rows.
     """
     before, after = mean_of(early), mean_of(late)
     ratios = {name: value / asdict(before)[name] for name, value in asdict(after).items()}
