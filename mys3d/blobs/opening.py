@@ -5,6 +5,7 @@ Law: the volumes are the source of truth. The index is trusted up to its positio
 does not fit the volumes. Memory stays bounded for any number of blobs.
 """
 
+import secrets
 from pathlib import Path
 from typing import Final
 
@@ -15,7 +16,7 @@ from mys3d import limits
 from mys3d.blobs import record, volume
 from mys3d.blobs.identity import Identity
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, IndexStuck, Place, Position, remove
-from mys3d.blobs.record import Key, RecordHeader
+from mys3d.blobs.record import Key, RecordHeader, VolumeHeader
 from mys3d.blobs.scan import Scan, is_intact, scan
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.volume import DiskCalls
@@ -51,17 +52,20 @@ def open_volumes(folder: Path, identity: Identity, calls: DiskCalls, volumes: Sh
     return unreadable_count
 
 
-def open_index(folder: Path, identity: Identity, volumes: Shelf) -> Index:
+def open_index(folder: Path, identity: Identity, volumes: Shelf) -> tuple[Index, int | None]:
     """Open the index, or start an empty one if it is unreadable or does not belong to the volumes.
 
+    If volumes are missing or too short, it also returns a number that none of them has, for `leave_volumes`.
     Raises NoRoom and IndexStuck, which leave the index as it was.
     """
-    path = folder / INDEX
+    path, unused_number = folder / INDEX, None
     try:
         index = Index(path, identity.directory_id)
         returned, shortened = _returned(index, volumes), _shortened(index, volumes)
-        if _reaches(index.position, volumes) and index.volumes <= set(volumes.numbers()) and not returned + shortened:
-            return index
+        if shortened or not _reaches(index.position, volumes) or not index.volumes <= set(volumes.numbers()):
+            unused_number = index.position.volume + 2  # after a crash, the position may be one volume behind
+        elif not returned:
+            return index, None
         index.close()
         why = f"it ends at {index.position}, names the volumes {sorted(index.volumes)}, and lacks {returned}"
         why += f"; the volumes {shortened} are too short" if shortened else ""
@@ -71,7 +75,7 @@ def open_index(folder: Path, identity: Identity, volumes: Shelf) -> Index:
         why = str(error)
     log.warning("blobs.index_rebuilt", folder=str(folder), why=why)
     remove(path)
-    return Index(path, identity.directory_id)
+    return Index(path, identity.directory_id), unused_number
 
 
 def recover(index: Index, volumes: Shelf) -> Recovered:
@@ -93,6 +97,23 @@ def recover(index: Index, volumes: Shelf) -> Recovered:
         gaps_count += found.gaps_count
     index.flush()
     return Recovered(records_count, gaps_count)
+
+
+def leave_volumes(folder: Path, identity: Identity, calls: DiskCalls, volumes: Shelf, number_min: int) -> None:
+    """Seal the last volume and create the next, since repeating an interrupted copy of the disk overwrites the others.
+
+    Call `recover` before and after it. A full disk gets no new volume. Raises OSError.
+    """
+    number = max(number_min, volume.next_number(folder))
+    header = VolumeHeader(number, identity.cluster_id, identity.directory_id, secrets.token_bytes(32))
+    try:
+        if numbers := volumes.numbers():
+            with volumes.pinned(numbers[-1]) as last:
+                last.cut()
+        volumes.add(volume.create(folder, header, record.RECORDS_START, calls))
+    except OSError as error:
+        if error.errno not in volume.FULL:
+            raise
 
 
 def delete_all(folder: Path) -> None:

@@ -5,11 +5,13 @@ import resource
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from pathlib import Path
 
 import pytest
 
 from mys3d import limits
 from mys3d.blobs import opening
+from mys3d.blobs.examine import examine
 from mys3d.blobs.index import Index, IndexStuck, Position
 from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.model.digest import Digest
@@ -124,6 +126,33 @@ def test_a_shortened_volume_holds_only_whole_blobs_and_all_of_them_once_it_is_co
     assert held() == keys[:kept_count]
     path.write_bytes(whole)
     assert held() == keys, "compaction would drop the others as dead"
+
+
+@pytest.mark.parametrize("copied", ["*.volume", "**/*"], ids=["the volumes", "all files"])
+@pytest.mark.parametrize("volumes_count", [1, 3])
+def test_repeating_an_interrupted_copy_overwrites_no_blob_that_was_written_meanwhile(
+    open_directory: Open, new_blob: Write, tmp_path: Path, volumes_count: int, copied: str
+) -> None:
+    old, new = [new_blob(seed) for seed in range(6 * volumes_count)], [new_blob(100), new_blob(101)]
+    with closing(open_directory()) as first:
+        for start in range(0, len(old), 6):
+            first.seal(lambda _: True)
+            first.commit(old[start : start + 6])
+        cut = first.index.find(old[2].key).offset + 1_000
+    original = shutil.copytree(first.folder, tmp_path / "original")
+    shortened, *absent = sorted(first.folder.glob("*.volume"))
+    os.truncate(shortened, cut)
+    for path in absent:
+        path.unlink()
+    with closing(open_directory()) as second:
+        second.commit(new[:1])
+        second.seal(lambda _: True)
+        second.commit(new[1:])
+    for path in filter(Path.is_file, original.glob(copied)):
+        shutil.copy(path, first.folder / path.relative_to(original))
+    with closing(open_directory()) as third:
+        assert all(third.index.find(blob.key) for blob in old + new)
+    assert list(examine(first.folder, first.identity.cluster_id, set())) == []
 
 
 @contextmanager
