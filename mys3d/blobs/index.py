@@ -36,7 +36,7 @@ AFTER_RECORDS: Final = b"d"  # the first key after both kinds
 _SHARDS: Final = b"t"  # the totals of shards; absent if there never was one
 STATE: Final = b"s"  # the one row about the index itself
 _VOLUME: Final = b"v"  # one row for each volume that was indexed, until its file is removed
-_END: Final = b"w"  # where a sealed volume ends; absent if 0.13 has sealed it
+_END: Final = b"w"  # where a sealed volume ends; 0.13 wrote none
 _SCANNED: Final = b"x"  # the size of a volume that was sealed already when its records were indexed
 PLACE: Final = struct.Struct("<IQIBQ")  # volume, offset, length, flags, touch
 FLAGS_AT: Final = struct.calcsize("<IQI")
@@ -388,9 +388,16 @@ class SealedSizes:
         scanned = self._read(_SCANNED, volume)
         return scanned is not None and size > scanned
 
+    def note_end_if_unknown(self, volume: int, size: int) -> None:
+        if self._read(_END, volume) is None:
+            self._write(_END, volume, size)
+
     def note_scanned(self, volume: int, size: int) -> None:
+        self._write(_SCANNED, volume, size)
+
+    def _write(self, kind: bytes, volume: int, size: int) -> None:
         with translated(self._path):
-            self._rows.put(_SCANNED + volume.to_bytes(4, "big"), size.to_bytes(8, "little"), self._unlogged)
+            self._rows.put(kind + volume.to_bytes(4, "big"), size.to_bytes(8, "little"), self._unlogged)
 
     def _read(self, kind: bytes, volume: int) -> int | None:
         with translated(self._path):

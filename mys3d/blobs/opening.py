@@ -83,6 +83,9 @@ def recover(index: Index, volumes: Shelf) -> Recovered:
     known = index.position
     records_count, gaps_count = 0, 0
     numbers = volumes.numbers()
+    for number in sorted(index.volumes):
+        if number < known.volume:
+            index.sizes.note_end_if_unknown(number, volumes[number].end)
     for number in (number for number in numbers if number >= known.volume):
         start = known.offset if number == known.volume else record.RECORDS_START
         with volumes.pinned(number) as target:

@@ -102,6 +102,22 @@ def test_a_shortened_sealed_volume_holds_no_blobs_beyond_its_end(
     open_directory().close()
 
 
+def test_the_first_start_after_an_upgrade_notes_where_the_sealed_volumes_end(
+    open_directory: Open, new_blob: Write
+) -> None:
+    dead, live = new_blob(0, 100_000), new_blob(1)
+    with closing(open_directory()) as first:
+        first.commit([dead, live])
+        first.index.forget(dead.key)
+        path, cut = first.shelf[1].path, first.index.find(live.key).offset
+        assert first.seal(lambda _: True)
+        first.index._rows.delete(b"w" + (1).to_bytes(4, "big"))
+    open_directory().close()
+    os.truncate(path, cut)
+    with closing(open_directory()) as moved:
+        assert moved.index.find(live.key) is None
+
+
 @pytest.mark.parametrize("kept_bytes", [0, 40, 5_000], ids=["between records", "in a header", "in the data"])
 @pytest.mark.parametrize("kept_count", [0, 3])
 def test_a_shortened_volume_holds_only_whole_blobs_and_all_of_them_once_it_is_copied_again(
