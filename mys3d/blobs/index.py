@@ -38,6 +38,7 @@ STATE: Final = b"s"  # the one row about the index itself
 _VOLUME: Final = b"v"  # one row for each volume that was indexed, until its file is removed
 _END: Final = b"w"  # where a sealed volume ends; 0.13 wrote none
 _SCANNED: Final = b"x"  # the size of a volume that was sealed already when its records were indexed
+_NEXT: Final = b"y"  # the lowest number of a volume that may be written; absent if none was ever missing or too short
 PLACE: Final = struct.Struct("<IQIBQ")  # volume, offset, length, flags, touch
 FLAGS_AT: Final = struct.calcsize("<IQI")
 POSITION: Final = struct.Struct("<I16sIQQ")  # format, directory, volume, offset, blobs count
@@ -371,7 +372,7 @@ class Index:
 
 
 class SealedSizes:
-    """What an index knows of the sizes of sealed volumes. Used only while its directory is opened."""
+    """What an index knows of the sizes of sealed volumes, and which must be sealed. Used only during an open."""
 
     def __init__(self, path: Path, rows: Rdict, unlogged: WriteOptions) -> None:
         self._path = path
@@ -388,6 +389,13 @@ class SealedSizes:
         scanned = self._read(_SCANNED, volume)
         return scanned is not None and size > scanned
 
+    def writable_min(self) -> int:
+        """Volumes with lower numbers may be overwritten when an interrupted copy of the disk is repeated."""
+        return self._read(_NEXT, 0) or 0
+
+    def note_writable_min(self, number: int) -> None:
+        self._write(_NEXT, 0, number)
+
     def note_end_if_unknown(self, volume: int, size: int) -> None:
         if self._read(_END, volume) is None:
             self._write(_END, volume, size)
@@ -395,9 +403,9 @@ class SealedSizes:
     def note_scanned(self, volume: int, size: int) -> None:
         self._write(_SCANNED, volume, size)
 
-    def _write(self, kind: bytes, volume: int, size: int) -> None:
+    def _write(self, kind: bytes, volume: int, value: int) -> None:
         with translated(self._path):
-            self._rows.put(kind + volume.to_bytes(4, "big"), size.to_bytes(8, "little"), self._unlogged)
+            self._rows.put(kind + volume.to_bytes(4, "big"), value.to_bytes(8, "little"), self._unlogged)
 
     def _read(self, kind: bytes, volume: int) -> int | None:
         with translated(self._path):

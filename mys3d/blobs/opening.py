@@ -6,6 +6,7 @@ does not fit the volumes. Memory stays bounded for any number of blobs.
 """
 
 import secrets
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
@@ -52,20 +53,21 @@ def open_volumes(folder: Path, identity: Identity, calls: DiskCalls, volumes: Sh
     return unreadable_count
 
 
-def open_index(folder: Path, identity: Identity, volumes: Shelf) -> tuple[Index, int | None]:
+def open_index(folder: Path, identity: Identity, volumes: Shelf) -> Index:
     """Open the index, or start an empty one if it is unreadable or does not belong to the volumes.
 
-    If volumes are missing or too short, it also returns a number that none of them has, for `leave_volumes`.
     Raises NoRoom and IndexStuck, which leave the index as it was.
     """
-    path, unused_number = folder / INDEX, None
+    path, writable_min = folder / INDEX, 0
     try:
         index = Index(path, identity.directory_id)
         returned, shortened = _returned(index, volumes), _shortened(index, volumes)
+        writable_min = index.sizes.writable_min()
         if shortened or not _reaches(index.position, volumes) or not index.volumes <= set(volumes.numbers()):
-            unused_number = index.position.volume + 2  # after a crash, the position may be one volume behind
+            # After a crash, the position may be one volume behind.
+            writable_min = max(writable_min, index.position.volume + 2, max(volumes.numbers(), default=0) + 1)
         elif not returned:
-            return index, None
+            return index
         index.close()
         why = f"it ends at {index.position}, names the volumes {sorted(index.volumes)}, and lacks {returned}"
         why += f"; the volumes {shortened} are too short" if shortened else ""
@@ -75,7 +77,14 @@ def open_index(folder: Path, identity: Identity, volumes: Shelf) -> tuple[Index,
         why = str(error)
     log.warning("blobs.index_rebuilt", folder=str(folder), why=why)
     remove(path)
-    return Index(path, identity.directory_id), unused_number
+    index = Index(path, identity.directory_id)
+    if writable_min:
+        with ExitStack() as undo:
+            undo.callback(index.close)
+            index.sizes.note_writable_min(writable_min)
+            index.flush()  # the rebuild may be interrupted
+            undo.pop_all()
+    return index
 
 
 def recover(index: Index, volumes: Shelf) -> Recovered:

@@ -92,11 +92,12 @@ class VolumeStorage:
             self.monitor = Monitor(folder, self.identity)
             # Volumes with an unreadable header. They are kept for manual recovery; their blobs count as missing.
             self.unreadable_count = opening.open_volumes(folder, self.identity, calls, self.shelf)
-            self.index, unused_number = opening.open_index(folder, self.identity, self.shelf)
+            self.index = opening.open_index(folder, self.identity, self.shelf)
             undo.callback(self.index.close)
             found = opening.recover(self.index, self.shelf)
-            if unused_number is not None and self.has_room_to_flush():
-                opening.leave_volumes(folder, self.identity, calls, self.shelf, unused_number)
+            writable_min = self.index.sizes.writable_min()
+            if self.index.position.volume < writable_min and self.has_room_to_flush():
+                opening.leave_volumes(folder, self.identity, calls, self.shelf, writable_min)
                 opening.recover(self.index, self.shelf)
             if self.index.has_shards and self.identity.format == FORMAT:  # its identity was restored by hand
                 self._allow_shards()

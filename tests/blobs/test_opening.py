@@ -6,6 +6,7 @@ import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -145,9 +146,9 @@ def test_a_shortened_volume_holds_only_whole_blobs_and_all_of_them_once_it_is_co
 
 
 @pytest.mark.parametrize("copied", ["*.volume", "**/*"], ids=["the volumes", "all files"])
-@pytest.mark.parametrize("volumes_count", [1, 3])
+@pytest.mark.parametrize(("volumes_count", "is_killed"), [(1, False), (3, False), (3, True)])
 def test_repeating_an_interrupted_copy_overwrites_no_blob_that_was_written_meanwhile(
-    open_directory: Open, new_blob: Write, tmp_path: Path, volumes_count: int, copied: str
+    open_directory: Open, new_blob: Write, tmp_path: Path, volumes_count: int, is_killed: bool, copied: str
 ) -> None:
     old, new = [new_blob(seed) for seed in range(6 * volumes_count)], [new_blob(100), new_blob(101)]
     with closing(open_directory()) as first:
@@ -160,6 +161,9 @@ def test_repeating_an_interrupted_copy_overwrites_no_blob_that_was_written_meanw
     os.truncate(shortened, cut)
     for path in absent:
         path.unlink()
+    if is_killed:
+        with mock.patch.object(Index, "add", side_effect=OSError("killed")), pytest.raises(OSError, match="killed"):
+            open_directory()
     with closing(open_directory()) as second:
         second.commit(new[:1])
         second.seal(lambda _: True)
