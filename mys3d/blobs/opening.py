@@ -60,15 +60,17 @@ def open_index(folder: Path, identity: Identity, volumes: Shelf) -> Index:
     """
     path, writable_min = folder / INDEX, 0
     try:
-        index = Index(path, identity.directory_id)
-        returned, shortened = _returned(index, volumes), _shortened(index, volumes)
-        writable_min = index.sizes.writable_min()
-        if shortened or not _reaches(index.position, volumes) or not index.volumes <= set(volumes.numbers()):
-            # After a crash, the position may be one volume behind.
-            writable_min = max(writable_min, index.position.volume + 2, max(volumes.numbers(), default=0) + 1)
-        elif not returned:
-            return index
-        index.close()
+        with ExitStack() as undo:
+            index = Index(path, identity.directory_id)
+            undo.callback(index.close)
+            returned, shortened = _returned(index, volumes), _shortened(index, volumes)
+            writable_min, numbers = index.sizes.writable_min(), volumes.numbers()
+            if shortened or not _reaches(index.position, volumes) or not index.volumes <= set(numbers):
+                # After a crash, the position may be one volume behind.
+                writable_min = max(writable_min, index.position.volume + 2, max(numbers, default=0) + 1)
+            elif not returned:
+                undo.pop_all()
+                return index
         why = f"it ends at {index.position}, names the volumes {sorted(index.volumes)}, and lacks {returned}"
         why += f"; the volumes {shortened} are too short" if shortened else ""
     except IndexStuck:

@@ -13,7 +13,7 @@ import pytest
 from mys3d import limits
 from mys3d.blobs import opening
 from mys3d.blobs.examine import examine
-from mys3d.blobs.index import Index, IndexStuck, Position
+from mys3d.blobs.index import Index, IndexLost, IndexStuck, Position, SealedSizes
 from mys3d.blobs.storage import NewBlob, VolumeStorage
 from mys3d.model.digest import Digest
 
@@ -173,6 +173,18 @@ def test_repeating_an_interrupted_copy_overwrites_no_blob_that_was_written_meanw
     with closing(open_directory()) as third:
         assert all(third.index.find(blob.key) for blob in old + new)
     assert list(examine(first.folder, first.identity.cluster_id, set())) == []
+
+
+def test_an_index_whose_sizes_of_volumes_are_unreadable_is_rebuilt_at_once(
+    open_directory: Open, new_blob: Write
+) -> None:
+    blob = new_blob(0)
+    with closing(open_directory()) as first:
+        first.commit([blob])
+        assert first.seal(lambda _: True)
+    damaged = mock.patch.object(SealedSizes, "has_shrunk", side_effect=IndexLost("block checksum mismatch"))
+    with damaged, closing(open_directory()) as second:
+        assert second.index.find(blob.key) is not None
 
 
 @contextmanager
