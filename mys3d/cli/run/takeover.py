@@ -134,7 +134,7 @@ def _compare(config: NodeConfig, record: Record, until_stdin_closes: bool) -> No
         raise Failure(message, hint, Exit.REFUSED, "\n".join(map(escape, change_lines(found))))
     if records.load(folder) != record:
         raise Failure(f"another process has changed the takeover of {folder.parent} meanwhile", code=Exit.REFUSED)
-    records.save(folder, replace(record.superseded() if found else record, activity=activity, contents=contents))
+    records.save(folder, (record.superseded() if found else record).following(activity, contents))
 
 
 def change_lines(found: list[Message]) -> list[str]:

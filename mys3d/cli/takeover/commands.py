@@ -111,6 +111,7 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     found = list(changes(record.contents, contents))
     # What an earlier decision has kept is not among the changes that are shown now, so it is never deleted.
     keeps_deleted = keep_deleted or ignore or record.keeps_deleted or record.deletion is not Deletion.NONE
+    keeps_deleted |= record.reuses_cleared(contents)
     # Unless MinIO has run since the last survey, no client has deleted what is gone.
     if not keeps_deleted and activity == record.activity and _have_objects_changed(record.contents, contents):
         echo(f"mys3d: warning: {Message('takeover.changed-by-hand', path=config.named_data.parent)}", err=True)
@@ -135,7 +136,7 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
     confirm("Leave these changes out?" if ignore else "Import these changes?", yes)
     _refuse_running(config)
     record = record if ignore and record.stage is Stage.COMPLETE else record.superseded()
-    record = replace(record, activity=activity, contents=contents, stage=Stage.COMPLETE, keeps_deleted=keeps_deleted)
+    record = replace(record.following(activity, contents), stage=Stage.COMPLETE, keeps_deleted=keeps_deleted)
     if not ignore:
         deletion = Deletion.BEGUN if record.deletion is Deletion.ENDED else record.deletion  # there are new files
         record = replace(record, stage=Stage.UPDATING, deletion=deletion)

@@ -59,6 +59,11 @@ class Contents(msgspec.Struct, frozen=True):
     def totals(self) -> Totals:
         return sum((each.totals for each in self.buckets.values()), Totals())
 
+    @property
+    def filled(self) -> frozenset[str]:
+        """The buckets that have objects."""
+        return frozenset(name for name, each in self.buckets.items() if each.totals.keys)
+
 
 class Record(msgspec.Struct, frozen=True):
     format: int
@@ -71,6 +76,16 @@ class Record(msgspec.Struct, frozen=True):
     keeps_deleted: bool = False  # as in `Options`
     deletion: Deletion = Deletion.NONE
     former_job: int = 0  # an import that a later decision has replaced, so it must not go on
+    cleared: frozenset[str] = frozenset()  # buckets that MinIO has deleted or emptied; their objects may be only here
+
+    def following(self, activity: str, contents: Contents) -> "Record":
+        """Return this record with a later survey."""
+        former = self.cleared | self.contents.filled
+        return msgspec.structs.replace(self, activity=activity, contents=contents, cleared=former - contents.filled)
+
+    def reuses_cleared(self, contents: Contents) -> bool:
+        """True if a deleted bucket is back, or an emptied one has objects. An import would then delete what it kept."""
+        return bool(self.cleared & (contents.filled | (contents.buckets.keys() - self.contents.buckets.keys())))
 
     def superseded(self) -> "Record":
         """Return this record without its import."""

@@ -258,3 +258,17 @@ def test_a_bucket_that_was_removed_while_minio_did_not_run_keeps_its_copies_when
     server.say("takeover", "update", "--yes")
     with server.serving() as s3:
         assert bodies_in(s3, "plain") == before
+
+
+def test_a_bucket_that_an_update_has_kept_keeps_its_objects_when_minio_makes_it_again(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving() as s3:
+        before = bodies_in(s3, "plain")
+    for change in (shutil.rmtree, Path.mkdir):  # `mc rb --force`, then an init script
+        change(server.volume / "plain")
+        (server.volume / ".minio.sys/tmp" / change.__name__).mkdir(parents=True)
+        backdate(server.volume)
+        said = server.say("takeover", "update", "--yes")
+    with server.serving() as s3:
+        assert bodies_in(s3, "plain") == before
+    assert "are kept here" in said

@@ -7,7 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d.errors import Rejected
-from mys3d.importer.takeover.record import FORMAT, Contents, Deletion, Record, Stage, load, save
+from mys3d.importer.takeover.record import FORMAT, BucketSummary, Contents, Deletion, Record, Stage, load, save
+from mys3d.model.imports import Totals
 
 RECORD = Record(FORMAT, Stage.IMPORTING, 1, "activity", Contents("id", {}, "users"))
 
@@ -35,3 +36,28 @@ def test_an_older_copy_of_the_record_learns_from_the_volume_that_files_were_dele
     for stored, known in ((Deletion.NONE, Deletion.BEGUN), (Deletion.ENDED, Deletion.ENDED)):
         save(folder, replace(RECORD, stage=Stage.COMPLETE, deletion=stored))
         assert load(folder) == replace(RECORD, stage=Stage.COMPLETE, deletion=known)
+
+
+@pytest.mark.parametrize(
+    ("keys_counts", "is_reused"),
+    [
+        ((5, None, 0), True),
+        ((5, None, None, 1), True),
+        ((5, 0, 0, 1), True),
+        ((5, None), False),
+        ((5, 0, 0), False),
+        ((5, 0, None), False),
+        ((None, 0, 1), False),
+        ((5, 4, 3), False),
+    ],
+)
+def test_a_bucket_that_was_deleted_or_emptied_is_remembered_until_it_is_used_again(
+    tmp_path: Path, keys_counts: tuple[int | None, ...], is_reused: bool
+) -> None:
+    buckets = [{} if count is None else {"b": BucketSummary("", "", Totals(count), 0, False)} for count in keys_counts]
+    *earlier, last = (Contents("id", each, "users") for each in buckets)
+    record = RECORD
+    for contents in earlier:
+        record = record.following("activity", contents)
+    save(tmp_path, record)
+    assert (load(tmp_path), record.reuses_cleared(last)) == (record, is_reused)
