@@ -17,7 +17,7 @@ from mys3d.blobs.record import Key, RecordHeader
 from mys3d.blobs.scan import has_its_data, headers
 from mys3d.blobs.storage import VolumeStorage
 from mys3d.blobs.volume import Volume
-from mys3d.errors import Damaged
+from mys3d.errors import Damaged, own_message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
@@ -100,6 +100,8 @@ def _verify_volume(
             _verify_indexed(storage, reader, number, [(0, limits.volume_bytes_max)], step)
         return None
     try:
+        if not _has_its_name(storage, target):
+            return start
         gaps: list[tuple[int, int]] = []
         expected, end = start, target.end
         stopped: int | None = None
@@ -138,6 +140,17 @@ def _verify_volume(
         return stopped
     finally:
         storage.unpin(target)
+
+
+def _has_its_name(storage: VolumeStorage, target: Volume) -> bool:
+    """False, and offline, if someone has deleted the file. It stays readable only until it is closed."""
+    try:
+        storage.monitor.check_present(target.path)
+    except OSError as error:
+        if storage.index.use_of(target.header.number).held_bytes:  # else compaction has just removed it
+            storage.report_fault(own_message_of(error))
+            return False
+    return True
 
 
 def _verify_records(

@@ -236,3 +236,14 @@ def test_a_round_over_whole_volumes_never_scans_the_index(
     directory.forget(new_blob(2, limits.MIB).key)
     monkeypatch.setattr(directory.index, "scan", None)
     assert sum(step.blobs_count for step in all_steps(directory, 1)) == 8
+
+
+@pytest.mark.parametrize("number", [1, 3])
+def test_a_volume_that_was_deleted_while_its_file_is_open_takes_the_directory_offline(
+    directory: VolumeStorage, new_blob: Write, number: int
+) -> None:
+    directory.commit([new_blob(seed, 3 * limits.MIB) for seed in range(5)])  # two in each volume
+    (directory.folder / f"{number:08d}.volume").unlink()
+    step = verify_step(directory, Reader(directory), 0, 0, limits.GIB)
+    assert f"{number:08d}.volume" in str(directory.offline)
+    assert (step.next_volume, step.bad) == (number, []), "its blobs can still be read, and so be rescued"
