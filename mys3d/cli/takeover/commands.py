@@ -253,6 +253,12 @@ def _refuse_unsafe(config: NodeConfig) -> None:
 
 def _scrub(config: NodeConfig) -> None:
     """End the command unless every node has read its copies again, and all are good."""
+    if _await_round(config):
+        _await_round(config)
+
+
+def _await_round(config: NodeConfig) -> bool:
+    """True: a node has only continued an operator's earlier round, which may have read some copies long ago."""
     before = {each.name: each.report for each in call(config.data, calls.Scrub(ScrubAction.STATUS))}
 
     def progress_of(answers: Sequence[calls.ScrubAnswer]) -> Running | None:
@@ -274,6 +280,7 @@ def _scrub(config: NodeConfig) -> None:
     )
     first = call(config.data, calls.Scrub(ScrubAction.START))
     follow(job, partial(call, config.data, calls.Scrub(ScrubAction.STATUS)), progress_of, first)
+    return any(each is not None and each.is_fast for each in before.values())
 
 
 def _refuse_closed(folders: Sequence[Path]) -> None:
