@@ -104,7 +104,7 @@ from mys3d.node.host_checks import HostChecks
 from mys3d.node.identity import founding, rejoining
 from mys3d.node.identity.acquaintances import Acquaintances
 from mys3d.node.inbound import Inbound
-from mys3d.node.marking import Marking
+from mys3d.node.marking import Marking, marks_of
 from mys3d.node.mirrors.labelling import Labelling
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.mirrors.placing import Placing
@@ -121,7 +121,6 @@ from mys3d.peers import pki
 from mys3d.peers.bulk import Bulk
 from mys3d.peers.identity import Identity
 from mys3d.peers.join import token_for
-from mys3d.peers.marks import Marks
 from mys3d.peers.network import PeerNetwork
 from mys3d.ports import Mirrors, Ports
 from mys3d.ports.downloads import Downloads
@@ -180,7 +179,7 @@ class Node:
         # Parts
         inbound, self.buffers, self.blobs = Inbound(), Buffers(), blobs
         bulk = Bulk(self.buffers, entropy, has_plain=config.peers_bulk == "plain", keeps_tls=config.peers_bulk == "tls")
-        marks = Marks(metadata.stamper.history.lineage, metadata.stamper.history.peers, self.run_name.encode())
+        marks = marks_of(metadata.stamper.history, self.run_name.encode())
         self.network = PeerNetwork(identity, inbound, inbound, clock, entropy, config.peers_bind, bulk, marks)
         self.network.look_at(config.peer_hints)
         self.consensus = self._make_consensus(clock, entropy, life)

@@ -20,12 +20,17 @@ from mys3d.messages import Message
 from mys3d.node.bootstrap import until_settled
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.ownership.objections import number_for, outgrown
+from mys3d.node.ownership.stamps import History
 from mys3d.peers.marks import Marks, Refutation
 from mys3d.ports import Ports
 from mys3d.registry import histories, members, queries
 from mys3d.registry.commands import BeginHistory
 
 log = structlog.get_logger("mys3d.node")
+
+
+def marks_of(history: History, process: bytes) -> Marks:
+    return Marks(history.lineage, history.peers, process, history.alone_epoch)
 
 
 class Marking:

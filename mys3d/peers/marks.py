@@ -11,6 +11,7 @@ from typing import Final
 
 import msgspec
 import trio
+from msgspec.structs import replace
 
 from mys3d.model.lineage import Lineage, Mark
 from mys3d.model.names import NodeId
@@ -30,7 +31,10 @@ class Refutation(msgspec.Struct, frozen=True):
 class Marks:
     """This node's durable lineage, and the last marks of the others."""
 
-    def __init__(self, lineage: Lineage, seen: Mapping[NodeId, Mark], process: bytes = b"") -> None:
+    def __init__(
+        self, lineage: Lineage, seen: Mapping[NodeId, Mark], process: bytes = b"", alone_epoch: int = 0
+    ) -> None:
+        self._alone_epoch: Final = alone_epoch
         self._process: Final = process
         self.lineage = lineage
         self.seen = dict(seen)
@@ -40,6 +44,10 @@ class Marks:
 
     def provenance_for(self, peer: NodeId) -> Provenance:
         return Provenance(self._process, self.lineage.abridged(), self.seen.get(peer))
+
+    def provenance_for_unknown(self) -> Provenance:
+        """Of a node that has always been alone. A loss that was accepted for a disk says nothing of other nodes."""
+        return Provenance(self._process, replace(self.lineage.abridged(), epoch=self._alone_epoch), None)
 
     def is_copy(self, peer: NodeId, theirs: Provenance | None) -> bool:
         """True if this node has seen a state of `peer` that the sender of a greeting does not continue."""
@@ -60,7 +68,8 @@ class Marks:
 
     def check_unknown(self, peer: NodeId, theirs: Provenance | None) -> None:
         """A node that takes itself for the only member has no other way to learn that its cluster has grown since."""
-        if theirs is not None and theirs.seen is not None and self.lineage.is_refuted_by(theirs.seen):
+        lineage = replace(self.lineage, epoch=self._alone_epoch)
+        if theirs is not None and theirs.seen is not None and lineage.is_refuted_by(theirs.seen):
             self.refute(Refutation(peer, has_joined_later=True))
 
     def remember(self, peer: NodeId, mark: Mark) -> None:

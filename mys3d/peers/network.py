@@ -276,7 +276,9 @@ class PeerNetwork:
             return None
         message = f"node {node} is not a member"
         if self._knows_all and node not in self._addresses:
-            return Refused(message, str(Reason.NO_SUCH_MEMBER), self._trust.marks.provenance_for(node))
+            marks = self._trust.marks
+            provenance = marks.provenance_for_unknown() if self._was_alone() else marks.provenance_for(node)
+            return Refused(message, str(Reason.NO_SUCH_MEMBER), provenance)
         return Refused(message)
 
     def _was_alone(self) -> bool:

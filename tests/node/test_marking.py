@@ -1,5 +1,6 @@
 """A copy of a member does not act as that member. The nodes are real, and talk over loopback."""
 
+import re
 import shutil
 from contextlib import closing
 from dataclasses import replace
@@ -10,6 +11,7 @@ import trio
 from mys3d import limits
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.config import BlobsFolder
+from mys3d.errors import Reason
 from mys3d.model.schedules import Schedule
 from mys3d.model.targets import Kind, Target
 from mys3d.node.offline import recovering, sources
@@ -239,3 +241,46 @@ async def test_a_copy_from_before_a_member_joined_does_not_serve_as_a_second_clu
     await (await started(nursery, replace(first, accepted_loss=number))).stop()
     assert not read_history(first.data).is_outgrown
     await started(nursery, first)
+
+
+@pytest.mark.usefixtures("on_another_machine")
+async def test_a_loss_that_was_accepted_for_a_disk_does_not_give_up_the_later_members(config_of, nursery) -> None:
+    first, second, image = config_of(), config_of("n2"), config_of("image")
+    first = replace(first, blobs=(BlobsFolder(first.data.with_suffix(".disk")),))
+    founder = await started(nursery, first)
+    copy_directory(first.data, image.data)
+    await join_cluster(second, await token_of(first))
+    member = await started(nursery, second)
+    await until(lambda: (history := read_history(second.data)) is not None and bool(history.peers))
+    await founder.stop()
+    await member.stop()
+    copy_directory(image.data, first.data)
+    me, history = identities.load(second.data), read_history(second.data)
+    trust, other = Trust(me, Marks(history.lineage, history.peers)), identities.load(first.data).node
+
+    async def accepting(words: str):
+        refusal = await refusal_of(first)
+        assert words in str(refusal)
+        return replace(first, accepted_loss=int(re.findall(r"--accept-data-loss (\d+)", refusal.hint)[0]))
+
+    async def reason_given_to_member() -> str:
+        with pytest.raises(TurnedAway) as raised:
+            await dial(me, other, str(first.peers_bind), "control", trust, Buffers())
+        return raised.value.reason
+
+    forced, is_ready = await accepting("is out of date"), trio.Event()
+
+    async def run_until_refuted() -> None:
+        with pytest.raises(Exception) as raised:
+            await run_node(forced, on_ready=lambda _: is_ready.set())
+        assert "from before other nodes joined" in str(failure_of(raised.value))
+
+    with trio.fail_after(30):
+        async with trio.open_nursery() as running:
+            running.start_soon(run_until_refuted)
+            await is_ready.wait()
+            assert await reason_given_to_member() == "", "it would take itself for removed, and ask to rejoin"
+    await (await started(nursery, await accepting("from before other nodes joined"))).stop()
+    await started(nursery, first)
+    assert await reason_given_to_member() == Reason.NO_SUCH_MEMBER
+    await status_when(first, lambda body: body["health"] == "healthy")

@@ -192,6 +192,8 @@ class Stamper:
         else:
             accepted_at = MachineClock().now() if self._start.is_forced else None
             lineage = lineage.with_run(secrets.token_hex(_RUN_BYTES), accepted_at)
+            if self._start.is_forced and self._start.gives_up_others:
+                history = replace(history, alone_epoch=lineage.epoch)
         self._save(replace(history, lineage=lineage))
         self._has_run = True
 

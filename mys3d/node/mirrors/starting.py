@@ -60,6 +60,12 @@ class Start:
             histories, key=lambda each: (each.lineage.mark, each != History(lineage=each.lineage)), default=History()
         )
 
+    @property
+    def gives_up_others(self) -> bool:
+        """The operator has answered the refusal of an outgrown copy, and not one that was about its disks."""
+        history, node = self.history, finding.node_in(self.config.data)
+        return history.is_outgrown and self.config.accepted_loss == objections.number_for(node, history.lineage)
+
     def using(self, mirrors: Sequence[Path]) -> "Start":
         return replace(self, config=finding.located(self.config, mirrors[0]), mirrors=tuple(mirrors))
 

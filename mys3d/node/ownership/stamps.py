@@ -48,6 +48,7 @@ class History(msgspec.Struct, frozen=True):
     peers: dict[NodeId, Mark] = {}  # the last mark that each other member has announced
     rolled_back_at: int = 0  # when a start found it older than an earlier run; 0: never, or an operator has accepted it
     is_outgrown: bool = False  # it was the only member, and a node that joined later has seen a newer state of it
+    alone_epoch: int = 0  # of the start at which an operator gave up such nodes; 0: none has
     inner_paths: dict[str, str] = {}  # by directory, where it is within its file system: see `Backing.has_lost_disk`
     keeps_unverified_ssds: bool | None = None  # as in `LocalDisks`; None: no run since release 0.13 has decided it
 
