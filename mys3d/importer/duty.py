@@ -4,6 +4,7 @@ Law: the job's row is the only state, so another leader or the restarted node co
 answers, it stops only the import and never the node: the job would otherwise end one leader after the other.
 """
 
+from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
@@ -40,9 +41,16 @@ class Importing:
         self._pause_seconds = limits.import_retry_seconds
         self.turn: Final = trio.Lock()  # while another task holds it, no job is taken up
         self.withheld_job = 0  # it is about to be cancelled, and must not go on meanwhile
+        self._last: Progress | None = None
         changes = (BeginImport, ConfirmImport, FinishImport)
         self.duty: Final = Duty(ports, "import", self.look, self._rest_seconds, changes=changes)
         ports.registry.on_replaced(self.duty.wake)
+
+    def planned_deletions(self, job: Import) -> Mapping[str, int] | None:
+        """The versions that a plan deletes, by bucket. None: unknown, because the planning was interrupted."""
+        if self._last is None or self._last.job.id != job.id:
+            return None
+        return self._last.deleted_counts if self._last.deleted_counts.total() == job.plan.deleted_versions else None
 
     def _rest_seconds(self) -> float:
         view = self._ports.registry.view()
@@ -69,7 +77,7 @@ class Importing:
             job = self._own_job()
         if job is None:
             return
-        progress = Progress(self._ports, job)
+        self._last = progress = Progress(self._ports, job)
         try:
             if why := await self._run(progress):
                 has_moved = progress.job.position != job.position

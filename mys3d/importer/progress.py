@@ -4,6 +4,7 @@ Law: position, totals and findings change together and are saved together, so a 
 and reports nothing twice.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -25,6 +26,7 @@ def shortened(text: str) -> str:
 class Progress:
     def __init__(self, ports: ObjectPorts, job: Import) -> None:
         self.job = job
+        self.deleted_counts: Final = Counter[str]()  # versions by bucket, as given to `add`; they are not saved
         self._ports: Final = ports
         self._saved = job
         self._unsaved: list[Finding] = []  # the last ones of `job.findings_count`
@@ -37,6 +39,7 @@ class Progress:
 
     def add(self, position: Position, totals: Totals, findings: Sequence[Finding] = ()) -> None:
         job = self.job
+        self.deleted_counts[position.bucket] += totals.deleted_versions
         self._unsaved += [Finding(each.verdict, *map(shortened, _texts(each))) for each in findings]
         self.job = replace(
             job,

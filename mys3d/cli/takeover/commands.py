@@ -135,6 +135,7 @@ def update(data: str | None, yes: bool, dry_run: bool, as_json: bool, keep_delet
         return
     confirm("Leave these changes out?" if ignore else "Import these changes?", yes)
     _refuse_running(config)
+    record = replace(record, deletable=record.deletable_after(contents))
     record = record if ignore and record.stage is Stage.COMPLETE else record.superseded()
     record = replace(record.following(activity, contents), stage=Stage.COMPLETE, keeps_deleted=keeps_deleted)
     if not ignore:

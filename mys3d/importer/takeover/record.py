@@ -7,6 +7,7 @@ Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
 
 import enum
 import os
+from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
@@ -77,11 +78,25 @@ class Record(msgspec.Struct, frozen=True):
     deletion: Deletion = Deletion.NONE
     former_job: int = 0  # an import that a later decision has replaced, so it must not go on
     cleared: frozenset[str] = frozenset()  # buckets that MinIO has deleted or emptied; their objects may be only here
+    deletable: Mapping[str, int] = {}  # by bucket, the most versions that the confirmed update may delete
 
     def following(self, activity: str, contents: Contents) -> "Record":
         """Return this record with a later survey."""
         former = self.cleared | self.contents.filled
         return msgspec.structs.replace(self, activity=activity, contents=contents, cleared=former - contents.filled)
+
+    def deletable_after(self, contents: Contents) -> Mapping[str, int]:
+        """What the list of changes up to this survey accounts for, with the lists of an update that has not ended."""
+        counts = Counter(self.deletable if self.stage is Stage.UPDATING else {})
+        for name, before in self.contents.buckets.items():
+            if name in contents.buckets and contents.buckets[name].objects != before.objects:
+                counts[name] += before.totals.versions
+        return dict(counts)
+
+    def accounts_for(self, deleted_counts: Mapping[str, int]) -> bool:
+        """True if an import may delete so many versions. A node that has never served follows MinIO without a list."""
+        is_listed = all(count <= self.deletable.get(name, 0) for name, count in deleted_counts.items())
+        return is_listed or self.stage is Stage.IMPORTING
 
     def reuses_cleared(self, contents: Contents) -> bool:
         """True if a deleted bucket is back, or an emptied one has objects. An import would then delete what it kept."""

@@ -1,12 +1,14 @@
 """Takes the import of a takeover to its end, and tells the node's status about it.
 
 Invariant: the takeover is complete only after a comparison has ended, its differences were accepted, and MinIO has not
-run since the survey before the import. A plan that deletes is confirmed only if the volume is still as in that survey.
+run since the survey before the import. A plan that deletes is confirmed only if the volume is still as in that survey,
+and an update deletes in no bucket more than the confirmed list of changes accounts for.
 Each step follows from the record and the import's row, so it resumes after a kill.
 Source: docs/decisions/0145-a-takeover-leaves-minios-files.md.
 """
 
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -187,12 +189,14 @@ class Takeover:
         await self._save(job=job.id)
 
     async def _confirm(self, services: Services, job: Import) -> None:
-        assert self._folder is not None
-        if job.plan.deleted_versions and not job.options.keeps_deleted and await self._was_changed_by_hand():
-            await self._save(keeps_deleted=True)
-            log.warning(str(Message("takeover.changed-by-hand", path=self._folder.parent)))
-            await self._begin(services, job)
-            return
+        if job.plan.deleted_versions and not job.options.keeps_deleted:
+            deleted_counts = self._importing.planned_deletions(job)
+            if deleted_counts is None:
+                return await self._begin(services, job)
+            if (why := await self._why_to_keep(deleted_counts)) is not None:
+                await self._save(keeps_deleted=True)
+                log.warning(str(why))
+                return await self._begin(services, job)
         try:
             await services.answer(calls.ConfirmImport(job.id))
         except Rejected as refusal:
@@ -201,13 +205,18 @@ class Takeover:
             await import_control.cancel(self._ports, job.id)
             await self._fail(Message("takeover.does-not-fit", **message_of(refusal).values))
 
-    async def _was_changed_by_hand(self) -> bool:
-        """MinIO has not run since the survey, so no client has deleted what is gone since. Raises Unavailable."""
+    async def _why_to_keep(self, deleted_counts: Mapping[str, int]) -> Message | None:
+        """None: the plan may delete these versions. Raises Unavailable."""
         assert self._folder is not None and self._record is not None
         await installation().load("mys3d.importer.takeover.survey")
         from mys3d.importer.takeover.survey import has_changed
 
-        return await has_changed(self._ports, self._folder.parent, self._record)
+        # MinIO has not run since the survey, so no client has deleted what is gone since.
+        if await has_changed(self._ports, self._folder.parent, self._record):
+            return Message("takeover.changed-by-hand", path=self._folder.parent)
+        if not self._record.accounts_for(deleted_counts):
+            return Message("takeover.deletes-unlisted", path=self._folder.parent)
+        return None
 
     async def _fail(self, why: Message) -> NoReturn:
         """The next start begins another import."""

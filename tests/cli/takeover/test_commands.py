@@ -272,3 +272,19 @@ def test_a_bucket_that_an_update_has_kept_keeps_its_objects_when_minio_makes_it_
     with server.serving() as s3:
         assert bodies_in(s3, "plain") == before
     assert "are kept here" in said
+
+
+def test_an_update_deletes_nothing_that_its_list_of_changes_does_not_account_for(tmp_path: Path) -> None:
+    server = Server(unpack_sample(tmp_path))
+    with server.serving():
+        shutil.copytree(server.volume / "plain/a-b", server.volume / "plain/later")
+        server.say("import", server.volume, "--yes")
+    for gone in ("plain/later", "versioned/key"):
+        shutil.rmtree(server.volume / gone)
+    (server.volume / ".minio.sys/tmp").mkdir()
+    backdate(server.volume)
+    said = server.say("takeover", "update", "--yes")
+    assert "objects in versioned" in said and "plain" not in said
+    with server.serving() as s3:
+        assert "later" in bodies_in(s3, "plain")
+    assert "no object is deleted" in server.log.read_text()

@@ -61,3 +61,31 @@ def test_a_bucket_that_was_deleted_or_emptied_is_remembered_until_it_is_used_aga
         record = record.following("activity", contents)
     save(tmp_path, record)
     assert (load(tmp_path), record.reuses_cleared(last)) == (record, is_reused)
+
+
+@pytest.mark.parametrize(
+    ("stage", "versions_counts", "deletable_count"),
+    [
+        (Stage.COMPLETE, (5, 3), 5),
+        (Stage.COMPLETE, (5, 5), 0),
+        (Stage.COMPLETE, (5, None), 0),
+        (Stage.COMPLETE, (None, 5), 0),
+        (Stage.COMPLETE, (5, 3, 3), 0),
+        (Stage.UPDATING, (5, 3, 3), 5),
+        (Stage.UPDATING, (5, 3, 1), 8),
+        (Stage.UPDATING, (5, None, 0), 0),
+    ],
+)
+def test_an_update_may_delete_only_what_a_bucket_had_before_its_listed_changes(
+    stage: Stage, versions_counts: tuple[int | None, ...], deletable_count: int
+) -> None:
+    first, *later = (
+        Contents("id", {} if count is None else {"b": BucketSummary("", str(count), Totals(1, count), 0, True)}, "")
+        for count in versions_counts
+    )
+    record = replace(RECORD, stage=stage, contents=first)
+    for contents in later:
+        record = replace(record, contents=contents, deletable=record.deletable_after(contents))
+    assert record.accounts_for({"b": deletable_count, "other": 0})
+    assert not record.accounts_for({"b": deletable_count + 1})
+    assert not record.accounts_for({"other": 1})
