@@ -11,7 +11,7 @@ import trio
 from mys3d import limits
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.config import BlobsFolder
-from mys3d.errors import Reason
+from mys3d.errors import Reason, Rejected, Unproven
 from mys3d.model.schedules import Schedule
 from mys3d.model.targets import Kind, Target
 from mys3d.node.offline import recovering, sources
@@ -284,3 +284,33 @@ async def test_a_loss_that_was_accepted_for_a_disk_does_not_give_up_the_later_me
     await started(nursery, first)
     assert await reason_given_to_member() == Reason.NO_SUCH_MEMBER
     await status_when(first, lambda body: body["health"] == "healthy")
+
+
+@pytest.mark.usefixtures("on_another_machine")
+async def test_neither_side_of_an_outgrown_copy_loses_its_writes_unasked_in_a_recovery(config_of, nursery) -> None:
+    """The copy has the latest change, and positions in its log say nothing about the log of the others."""
+    first, second, image = config_of(), config_of("n2"), config_of("image")
+    founder = await started(nursery, first)
+    copy_directory(first.data, image.data)
+    await join_cluster(second, await token_of(first))
+    member = await started(nursery, second)
+    await until(lambda: (history := read_history(second.data)) is not None and bool(history.peers))
+    await founder.stop()
+    copy_directory(image.data, first.data)
+    with pytest.raises(Exception) as raised, trio.fail_after(30):
+        await run_node(first)
+    assert "from before other nodes joined" in str(failure_of(raised.value))
+    await member.stop()
+    with pytest.raises(Unproven, match="from before other nodes joined"):
+        await recovering.look(first)
+    with pytest.raises(Unproven, match="from before other nodes joined"):
+        recovering.recover(first, MachineClock(), MachineEntropy())
+
+    recovering.recover(second, MachineClock(), MachineEntropy())
+    await started(nursery, second)
+    token = await token_of(second)
+    with pytest.raises(Rejected, match="--discard-writes"):
+        await join_cluster(first, token, is_rejoin=True)
+    await join_cluster(first, token, is_rejoin=True, discards_writes=True)
+    await started(nursery, first)
+    assert not read_history(first.data).is_outgrown

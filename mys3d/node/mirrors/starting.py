@@ -61,6 +61,11 @@ class Start:
         )
 
     @property
+    def is_outgrown(self) -> bool:
+        """Until its first start, a new identity still has the history of the former one."""
+        return self.history.is_outgrown and has_begun(self.config.data)
+
+    @property
     def gives_up_others(self) -> bool:
         """The operator has answered the refusal of an outgrown copy, and not one that was about its disks."""
         history, node = self.history, finding.node_in(self.config.data)
@@ -77,9 +82,15 @@ def choose(config: NodeConfig) -> Start:
         raise Unproven(Message("ownership.copy-of-member", copy=objections.describe_copy(start.survey)))
     if start.survey.is_copy and all(map(devices.is_read_only, start.mirrors)):
         raise Unproven(Message("ownership.read-only-copy", copy=objections.describe_copy(start.survey)))
-    if start.history.is_outgrown and not start.is_forced and has_begun(start.config.data):
-        raise objections.outgrown(config, finding.node_in(start.config.data), start.history.lineage)
+    if not start.is_forced:
+        refuse_outgrown(start)
     return start
+
+
+def refuse_outgrown(start: Start) -> None:
+    """Raise Unproven for a copy that would take the place of the cluster that has outgrown it."""
+    if start.is_outgrown:
+        raise objections.outgrown(start.config, finding.node_in(start.config.data), start.history.lineage)
 
 
 def prove(config: NodeConfig) -> Start:

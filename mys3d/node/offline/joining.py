@@ -18,6 +18,7 @@ from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
 from mys3d.model.members import JoinOptions
 from mys3d.node.identity import founding, rejoining
+from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.metadata import newest_mirror
 from mys3d.node.offline import recovering
 from mys3d.node.offline.last_write import last_write
@@ -95,6 +96,8 @@ def _former_identity(config: NodeConfig) -> Identity | None:
 
 
 def _with_last_write(options: JoinOptions, config: NodeConfig, former: Identity) -> JoinOptions:
+    if starting.newest(config).is_outgrown:  # its log has parted from the cluster's, so positions cannot be compared
+        raise Rejected(Reason.STILL_NEEDED, Message("ownership.outgrown-writes", path=config.named_data))
     try:
         position, recoveries = last_write(config, former)
     except Unavailable as error:

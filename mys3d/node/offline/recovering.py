@@ -67,7 +67,8 @@ async def look(config: NodeConfig) -> Holdings:
     """
     identity, roster = identities.load(config.data), Unsaved(config.data)
     newest_mirror(config, to_write=True)
-    survey = starting.newest(config).survey
+    starting.refuse_outgrown(start := starting.newest(config))
+    survey = start.survey
     survey.relocate(roster, config.blobs)
     for path in survey.distrusted:  # it may be a disk of the original of this copy
         Roster(roster).change(removed=path)
@@ -106,6 +107,7 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
     """
     if not refounding.has_rows(config.data):
         config = newest_mirror(config, to_write=True)
+        starting.refuse_outgrown(starting.newest(config))
         before = identities.load(config.data)
         source = sources.choose(config, before)
         with _rows(source) as rows:
