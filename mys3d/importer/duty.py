@@ -47,10 +47,11 @@ class Importing:
         ports.registry.on_replaced(self.duty.wake)
 
     def planned_deletions(self, job: Import) -> Mapping[str, int] | None:
-        """The versions that a plan deletes, by bucket. None: unknown, because the planning was interrupted."""
-        if self._last is None or self._last.job.id != job.id:
+        """The versions that a plan deletes, by bucket, without spare ones. None: the planning was interrupted."""
+        if (last := self._last) is None or last.job.id != job.id:
             return None
-        return self._last.deleted_counts if self._last.deleted_counts.total() == job.plan.deleted_versions else None
+        is_whole = last.deleted_counts.total() + last.spare_count == job.plan.deleted_versions
+        return last.deleted_counts if is_whole else None
 
     def _rest_seconds(self) -> float:
         view = self._ports.registry.view()

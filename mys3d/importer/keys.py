@@ -57,6 +57,7 @@ class Result:
     todo: str = ""  # the first thing that a pass changes
     dropped: str = ""  # which metadata of a version its copy lacks
     has_missed: bool = False  # an attempt did not find a version that the source had listed
+    spare_count: int = 0  # of the planned deletions, those with which nothing is lost
 
     def count(self, **added: int) -> None:
         self.totals += Totals(**added)
@@ -351,6 +352,7 @@ class _Steps:
             await self._keys.deletions.counted(partial(self._ports.registry.propose, command))
         else:
             self._note(Message("imports.version-gone", version=version_ids.of(own)), deleted_versions=1)
+            self.result.spare_count += is_spare
 
 
 def _named(version: SourceVersion) -> Message:

@@ -27,6 +27,7 @@ class Progress:
     def __init__(self, ports: ObjectPorts, job: Import) -> None:
         self.job = job
         self.deleted_counts: Final = Counter[str]()  # versions by bucket, as given to `add`; they are not saved
+        self.spare_count = 0  # further deleted versions, with which nothing is lost
         self._ports: Final = ports
         self._saved = job
         self._unsaved: list[Finding] = []  # the last ones of `job.findings_count`
@@ -37,9 +38,10 @@ class Progress:
         """True when it has to be saved before more findings are added."""
         return len(self._unsaved) >= limits.import_window_keys
 
-    def add(self, position: Position, totals: Totals, findings: Sequence[Finding] = ()) -> None:
+    def add(self, position: Position, totals: Totals, findings: Sequence[Finding] = (), spare_count: int = 0) -> None:
         job = self.job
-        self.deleted_counts[position.bucket] += totals.deleted_versions
+        self.deleted_counts[position.bucket] += totals.deleted_versions - spare_count
+        self.spare_count += spare_count
         self._unsaved += [Finding(each.verdict, *map(shortened, _texts(each))) for each in findings]
         self.job = replace(
             job,

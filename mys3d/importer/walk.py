@@ -76,7 +76,8 @@ class Walk:
         verdict = Verdict.DIFFERENT if job.phase is Phase.COMPARING else Verdict.LEFT_OUT if text else Verdict.NOTE
         told = text or result.dropped
         findings = [Finding(verdict, "object", key, told, name)] if told and job.phase is not Phase.COPYING else []
-        self._progress.add(Position(name, key), replace(result.totals, left_out_keys=int(bool(text))), findings)
+        totals = replace(result.totals, left_out_keys=int(bool(text)))
+        self._progress.add(Position(name, key), totals, findings, spare_count=result.spare_count)
 
     async def _pairs(self, after: str) -> AsyncGenerator[Pair, None]:
         """Merge both listings. Python orders strings as their UTF-8 bytes are ordered."""

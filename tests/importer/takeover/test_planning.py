@@ -1,4 +1,4 @@
-"""The plan of an update is held against its list of changes even if the node was restarted in between."""
+"""Which deletions of an update's plan are held against its list of changes, also after a restart."""
 
 from pathlib import Path
 from types import SimpleNamespace
@@ -73,3 +73,21 @@ async def test_deletions_that_were_planned_before_a_restart_count_too(
             await takeover.complete(services)
             nursery.cancel_scope.cancel()
     assert "".join(await move.state()) == left
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+async def test_placeholders_and_versions_that_are_copied_again_need_no_listed_change(
+    move: Any, is_repaired: bool
+) -> None:
+    move.old.put("hidden", b"older")
+    damaged = [move.old.put("hidden", b"current"), move.old.put("moved", b"older")]
+    move.old.put("moved", b"current")
+    gone = move.old.put("gone", b"1")
+    for each in damaged:
+        each.unreadable = "It is damaged."
+    await move.run()
+    for each in damaged if is_repaired else ():
+        each.unreadable = ""
+    move.old.remove(gone)
+    job = await move.plan()
+    assert (job.plan.deleted_versions, move.importing.planned_deletions(job)) == (3, {"photos": 1})
