@@ -70,7 +70,7 @@ class Stamper:
             history, adopted=history.adopted | dict(each.adoption for each in adopted), distrusted=distrusted
         )
         if start.is_forced or not has_begun(start.config.data):  # it may remember a history that was given up
-            history = replace(history, peers={}, is_outgrown=False)
+            history = replace(history, peers={}, is_outgrown=start.is_outgrown and not start.gives_up_others)
         else:  # nobody has accepted that writes are missing
             self.rolled_back_at = history.rolled_back_at or (max(1, MachineClock().now()) if is_rolled_back else 0)
         if survey.is_copy:

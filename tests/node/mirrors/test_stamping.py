@@ -161,3 +161,23 @@ async def test_the_history_continues_without_a_mirror_that_a_copy_has_replaced(m
         (mirror,) = run.metadata.keeper.current
         assert stamps.read_history(mirror) == run.metadata.stamper.history
     assert (await machine.write("d1 d2 d3")).writes == ("old", "new")
+
+
+@pytest.mark.parametrize("survive", [0, 1])
+async def test_a_copy_stays_outgrown_when_the_accepted_loss_is_that_of_a_disk(machine, survive) -> None:
+    """Otherwise `recover` would take it, and a rejoin would discard its writes unasked."""
+    machine.survive = survive
+    async with machine.server("d1 d2", is_new=True) as run:
+        run.write("old")
+        run.metadata.stamper.save_outgrown()
+        machine.copy("d1", "image")
+    if survive:
+        machine.remount("d2", "lost")
+    else:
+        machine.copy("image", "d1")
+    shutil.rmtree(machine.state)
+    for words in ("out of date", "from before other nodes joined"):
+        refusal = await machine.refusal("d1 d2")
+        assert words in refusal.risk
+        await machine.write("d1 d2", accepted_loss=refusal.number)
+    assert (await machine.write("d1 d2")).writes == ("old",)
