@@ -194,7 +194,8 @@ def backup_cases() -> Iterator[Case]:
 
 def takeover_cases() -> Iterator[Case]:
     def scrub(state: ScrubState, finished_at: int) -> list[calls.ScrubAnswer]:
-        return [calls.ScrubAnswer("n1", ScrubReport(state, True, 1, 1, 0.5, 0, 0, finished_at, 0, 0, 0))]
+        is_fast = state is not ScrubState.WAITING  # only during a round that an operator has started
+        return [calls.ScrubAnswer("n1", ScrubReport(state, is_fast, 1, 1, 0.5, 0, 0, finished_at, 0, 0, 0))]
 
     yield Case(
         command="takeover delete-files --yes",
