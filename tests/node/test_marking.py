@@ -1,10 +1,12 @@
 """A copy of a member does not act as that member. The nodes are real, and talk over loopback."""
 
+import errno
 import re
 import shutil
 from contextlib import closing
 from dataclasses import replace
 
+import msgspec
 import pytest
 import trio
 
@@ -14,10 +16,13 @@ from mys3d.config import BlobsFolder
 from mys3d.errors import Reason, Rejected, Unproven
 from mys3d.model.schedules import Schedule
 from mys3d.model.targets import Kind, Target
+from mys3d.node.identity import founding
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors.stamping import Stamper
 from mys3d.node.offline import recovering, sources
 from mys3d.node.offline.cluster import StoppedNodes
 from mys3d.node.offline.joining import join_cluster
-from mys3d.node.ownership.stamps import read_history
+from mys3d.node.ownership.stamps import HISTORY_NAME, read_history
 from mys3d.node.running import run_node
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
@@ -314,3 +319,23 @@ async def test_neither_side_of_an_outgrown_copy_loses_its_writes_unasked_in_a_re
     await join_cluster(first, token, is_rejoin=True, discards_writes=True)
     await started(nursery, first)
     assert not read_history(first.data).is_outgrown
+
+
+async def test_a_new_identity_is_not_outgrown_after_a_first_start_on_a_full_disk(make_box, monkeypatch) -> None:
+    box = make_box(1)
+    async with box.running():
+        data = box.config.data
+    outgrown = msgspec.structs.replace(read_history(data), is_outgrown=True)
+    (data / HISTORY_NAME).write_bytes(finding.packed(outgrown))
+    (data / founding.BEGUN_NAME).unlink()  # as a rejoin leaves it
+
+    def fail(*_) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    with monkeypatch.context() as full, pytest.raises(Exception) as raised:
+        full.setattr(Stamper, "_save", fail)
+        async with box.running():
+            pass
+    assert raised.group_contains(OSError, match="No space left")
+    async with box.running():
+        assert not read_history(data).is_outgrown

@@ -85,7 +85,9 @@ class Stamper:
         try:
             self._advance(history)
         except OSError as error:
-            if adopted or distrusted != self.history.distrusted or start.is_forced or self._keeper.failure is not None:
+            # A later step continues the history that is on the disks, so it would not make up for these.
+            has_changed = (distrusted, history.is_outgrown) != (self.history.distrusted, self.history.is_outgrown)
+            if adopted or has_changed or start.is_forced or self._keeper.failure is not None:
                 raise
             log.warning("history.not_written", why=str(error))  # a node on a full disk must still serve reads
         self._save_paths()
