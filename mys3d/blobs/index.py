@@ -404,8 +404,10 @@ class SealedSizes:
         self._write(_SCANNED, volume, size)
 
     def _write(self, kind: bytes, volume: int, value: int) -> None:
+        batch = WriteBatch(raw_mode=True)
+        batch.put(kind + volume.to_bytes(4, "big"), value.to_bytes(8, "little"))
         with translated(self._path):
-            self._rows.put(kind + volume.to_bytes(4, "big"), value.to_bytes(8, "little"), self._unlogged)
+            self._rows.write(batch, self._unlogged)
 
     def _read(self, kind: bytes, volume: int) -> int | None:
         with translated(self._path):
