@@ -228,16 +228,22 @@ async def test_an_export_doubts_a_member_of_which_another_source_has_seen_a_newe
     assert f"has seen a newer state of the member in {second.data}" in warnings[0]
 
 
-@pytest.mark.usefixtures("on_another_machine")
-async def test_a_copy_from_before_a_member_joined_does_not_serve_as_a_second_cluster(config_of, nursery) -> None:
-    first, second, image = config_of(), config_of("n2"), config_of("image")
+async def roll_back_to_before_the_join(nursery, first, second, image):
+    """Leave the first node stopped and rolled back. Returns the second one, which runs."""
     founder = await started(nursery, first)
     copy_directory(first.data, image.data)
     await join_cluster(second, await token_of(first))
-    await started(nursery, second)
+    member = await started(nursery, second)
     await until(lambda: (history := read_history(second.data)) is not None and bool(history.peers))
     await founder.stop()
     copy_directory(image.data, first.data)
+    return member
+
+
+@pytest.mark.usefixtures("on_another_machine")
+async def test_a_copy_from_before_a_member_joined_does_not_serve_as_a_second_cluster(config_of, nursery) -> None:
+    first, second, image = config_of(), config_of("n2"), config_of("image")
+    await roll_back_to_before_the_join(nursery, first, second, image)
     with pytest.raises(Exception) as raised, trio.fail_after(30):
         await run_node(first)
     assert "from before other nodes joined" in str(failure_of(raised.value))
@@ -252,14 +258,8 @@ async def test_a_copy_from_before_a_member_joined_does_not_serve_as_a_second_clu
 async def test_a_loss_that_was_accepted_for_a_disk_does_not_give_up_the_later_members(config_of, nursery) -> None:
     first, second, image = config_of(), config_of("n2"), config_of("image")
     first = replace(first, blobs=(BlobsFolder(first.data.with_suffix(".disk")),))
-    founder = await started(nursery, first)
-    copy_directory(first.data, image.data)
-    await join_cluster(second, await token_of(first))
-    member = await started(nursery, second)
-    await until(lambda: (history := read_history(second.data)) is not None and bool(history.peers))
-    await founder.stop()
+    member = await roll_back_to_before_the_join(nursery, first, second, image)
     await member.stop()
-    copy_directory(image.data, first.data)
     me, history = identities.load(second.data), read_history(second.data)
     trust, other = Trust(me, Marks(history.lineage, history.peers)), identities.load(first.data).node
 
@@ -295,13 +295,7 @@ async def test_a_loss_that_was_accepted_for_a_disk_does_not_give_up_the_later_me
 async def test_neither_side_of_an_outgrown_copy_loses_its_writes_unasked_in_a_recovery(config_of, nursery) -> None:
     """The copy has the latest change, and positions in its log say nothing about the log of the others."""
     first, second, image = config_of(), config_of("n2"), config_of("image")
-    founder = await started(nursery, first)
-    copy_directory(first.data, image.data)
-    await join_cluster(second, await token_of(first))
-    member = await started(nursery, second)
-    await until(lambda: (history := read_history(second.data)) is not None and bool(history.peers))
-    await founder.stop()
-    copy_directory(image.data, first.data)
+    member = await roll_back_to_before_the_join(nursery, first, second, image)
     with pytest.raises(Exception) as raised, trio.fail_after(30):
         await run_node(first)
     assert "from before other nodes joined" in str(failure_of(raised.value))
