@@ -100,7 +100,7 @@ def _verify_volume(
             _verify_indexed(storage, reader, number, [(0, limits.volume_bytes_max)], step)
         return None
     try:
-        if not _has_its_name(storage, target):
+        if not _check_file_exists(storage, target):
             return start
         gaps: list[tuple[int, int]] = []
         expected, end = start, target.end
@@ -142,8 +142,8 @@ def _verify_volume(
         storage.unpin(target)
 
 
-def _has_its_name(storage: VolumeStorage, target: Volume) -> bool:
-    """False, and offline, if someone has deleted the file. It stays readable only until it is closed."""
+def _check_file_exists(storage: VolumeStorage, target: Volume) -> bool:
+    """Take the directory offline and return False if the file was deleted. Its open descriptor would hide that."""
     try:
         storage.monitor.check_present(target.path)
     except OSError as error:

@@ -38,7 +38,8 @@ def advance(tx: Transaction, time: Instant, offset: Offset | None) -> tuple[NowR
         if reading.offset_ms - before.offset_ms > limits.clock_gap_ms_max:  # dates may have been ahead, and still early
             last = max(last, before.time)
         early = min(offset.early_since, first), max(last, reading.counted)
-    # A correction in the future was of a wrong time if the counted time runs into it: its dates are given anew.
+    # Drop a correction when the counted time reaches its range. It was recorded while the clock was ahead, and would
+    # otherwise delay the expiry of objects that are written from now on.
     kept = tuple(each for each in before.corrections if not counted < each.first <= reading.counted)
     return _move(tx, before, replace(before, early=early, corrections=kept), reading, date), reading
 

@@ -113,7 +113,7 @@ def member_of(pod: str, members: Sequence[Member]) -> Member | None:
     return next(named, None) or next(placed, None)
 
 
-def obstacle_to_joining(node: str, running: Collection[str], members: Sequence[Member]) -> str:
+def membership_mismatch(node: str, running: Collection[str], members: Sequence[Member]) -> str:
     """Why no pod may join through `node`, which has listed `members`. Empty: one may.
 
     A volume from before the others joined, or from another store, makes its pod a ready cluster of its own.

@@ -20,9 +20,9 @@ from mys3d.cli.kubernetes.admission import (
     foreign_volume,
     marker_name,
     member_of,
+    membership_mismatch,
     need_for_approval,
     obstacle_to_founding,
-    obstacle_to_joining,
 )
 from mys3d.cli.kubernetes.api import Request, applied, get_if_exists
 from mys3d.cli.kubernetes.pod_exec import Execute
@@ -173,8 +173,8 @@ class Joining:
             if statement.contents is Contents.FOREIGN:
                 return foreign_volume(pod.name)
             members = status_at(self._execute, node).nodes
-            if obstacle := obstacle_to_joining(node.name, running, members):
-                return f"{pod.name} cannot join yet, because {obstacle}"
+            if mismatch := membership_mismatch(node.name, running, members):
+                return f"{pod.name} cannot join yet, because {mismatch}"
             if statement.contents is Contents.REMOVED:  # its own row may still be there
                 members = tuple(each for each in members if each.state != "leaving")
             member = member_of(pod.name, members)

@@ -7,9 +7,9 @@ from mys3d.cli.kubernetes.admission import (
     Member,
     Statement,
     member_of,
+    membership_mismatch,
     need_for_approval,
     obstacle_to_founding,
-    obstacle_to_joining,
 )
 
 
@@ -34,6 +34,6 @@ def test_a_member_is_recognised_by_its_address_too():
     assert member_of("store-1", [leaving]) is None
 
 
-def test_nodes_with_names_and_addresses_of_their_own_are_no_obstacle_to_joining():
+def test_nodes_with_names_and_addresses_of_their_own_do_not_block_a_join():
     members = [Member("a", "east-1", "10.0.0.1:9002"), Member("b", "east-2", "10.0.0.2:9002")]
-    assert not obstacle_to_joining("store-0", ["store-0", "store-1"], members)
+    assert not membership_mismatch("store-0", ["store-0", "store-1"], members)
