@@ -113,6 +113,7 @@ async def test_schedules_run_by_the_clock_while_another_member_does(make_grid, m
         replace(each, level=4 if each.id == ports.node else level) for each in members.members(ports.registry.view())
     ]
     monkeypatch.setattr(members, "members", lambda _: everyone)
-    reading = Reading(ports.clock.now() - YEAR, ports.clock.now())
+    now = ports.clock.now()
+    reading = Reading(now - YEAR, now)
     ports.registry.time = lambda: reading
     assert schedule_time(ports) == reading.counted - behind_ms
