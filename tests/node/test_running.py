@@ -21,7 +21,7 @@ from structlog.testing import capture_logs
 from mys3d import limits
 from mys3d.cli import admin_client
 from mys3d.cli.nodes import read_node
-from mys3d.config import BlobsFolder, NodeConfig
+from mys3d.config import BlobsFolder, NodeConfig, read_remembered
 from mys3d.config.sources import NODE_FILE
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
@@ -182,10 +182,11 @@ async def test_the_disk_says_which_software_ran_as_soon_as_a_node_is_ready(
 
 
 async def test_a_second_node_joins_by_token(config_of: Build, nursery: trio.Nursery) -> None:
-    first, second = config_of("n1"), config_of("n2")
+    first, second = config_of("n1"), config_of("n2", remembered={"bind": "127.0.0.1"})
     life = await started(nursery, first)
     _, granted = await trio.to_thread.run_sync(ask, first, "POST", "/_mys3d/api/v1/token")
     await join_cluster(second, granted["token"])
+    assert read_remembered(second.data) == {"bind": "127.0.0.1", "name": "n2"}, "also if it is killed before it runs"
     joined = await started(nursery, second)
     body = await status_when(second, lambda body: body["copies"]["target"] == 2 and not body["layout"]["in_transition"])
     assert {node["name"] for node in body["nodes"]} == {"n1", "n2"}

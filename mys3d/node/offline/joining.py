@@ -83,7 +83,10 @@ async def join_cluster(
     if former is not None and not discards_writes:
         candidate = replace(candidate, options=_with_last_write(candidate.options, config, former))
     place = replace(config, data=rejoining.prepare(config.data)) if is_rejoin else config
-    return replace(await _join_by_a_free_name(place, parsed, candidate), data=config.data)
+    joined = replace(await _join_by_a_free_name(place, parsed, candidate), data=config.data)
+    if not is_rejoin:  # if it is killed before its first run, `start` must not listen on the default address
+        founding.keep_settings(joined)
+    return joined
 
 
 def _former_identity(config: NodeConfig) -> Identity | None:
