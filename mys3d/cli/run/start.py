@@ -224,11 +224,19 @@ def join_here(
     if is_rejoin and not is_witness:
         _refuse_empty_hands(config)
     _refuse_ports(config)
+    _warn_of_minio_objects(config.data)
     line = token if token_file is None else read_token(token_file)
     assert line is not None, "a token or its file was given"
     writes_alone = is_witness and offer_single_machine_writes(single_machine_writes)
     joining = partial(_join, config, line, replaces, is_rejoin, is_witness, writes_alone, discards_writes)
     _serve(config, joining, until_stdin_closes, words)
+
+
+def _warn_of_minio_objects(data: Path) -> None:
+    """Released versions join in such a directory, so this is no refusal."""
+    if exists(data / MINIO_NAME):
+        unused = f"{data} holds the objects of a MinIO server, which a node that joins does not serve"
+        echo(f"mys3d: warning: {unused}. To import them, see `mys3d help start/from-minio`", err=True)
 
 
 def _config_of(flags: dict[str, Any], until_stdin_closes: bool) -> NodeConfig:

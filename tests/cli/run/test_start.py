@@ -74,6 +74,12 @@ def test_no_node_begins_around_the_node_of_a_takeover(mys3d: Any, tmp_path: Path
     assert list(inner.parent.iterdir()) == [inner]
 
 
+def test_a_join_in_a_volume_of_minio_warns_that_its_objects_are_not_served(mys3d: Any, tmp_path: Path) -> None:
+    (tmp_path / "volume/.minio.sys").mkdir(parents=True)
+    ended = mys3d("join", "MYS1.x", "--data", tmp_path / "volume", "--bind", "127.0.0.1", "--port", free_port_run(1))
+    assert "which a node that joins does not serve" in ended.stderr and "a join token looks like" in ended.stderr
+
+
 def test_a_member_is_never_the_first_of_a_cluster(mys3d: Any, tmp_path: Path) -> None:
     refused = mys3d("start", "--member", "--data", tmp_path / "new")
     assert refused.exit_code == 7
