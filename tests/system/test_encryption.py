@@ -125,7 +125,7 @@ def test_objects_outlive_rotation_restore_and_recovery_and_no_file_has_a_secret(
     subprocess.run([sys.executable, "-m", "mys3d", *words, "--yes"], env=environment, check=True, timeout=120)
     assert tools.run_mys3d("recover", "--data", str(cluster.data / "n3"), "--yes").returncode == 0
     for data, url in ((tmp_path / "new", f"http://127.0.0.1:{port}"), (cluster.data / "n3", cluster.node("n3")["s3"])):
-        with running(data, tmp_path / "log"):
-            eventually(lambda: "serves S3" in (tmp_path / "log").read_text(), 60, "it serves")
+        with running(data, log := tmp_path / f"{data.name}.log"):
+            eventually(lambda log=log: "serves S3" in log.read_text(), 60, "it serves")
             check(tools.s3_client(url, *root))
     assert files_with(tmp_path, *secrets) == []
