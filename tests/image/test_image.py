@@ -250,7 +250,7 @@ def test_a_printed_start_has_its_keys_its_console_and_keeps_its_data(
     container: Callable[..., Container], open_place: Path, page: Path
 ) -> None:
     """127.0.0.2 stands for a published port: what listens only on the container's loopback address is not there."""
-    starts = printed_commands(page, "docker run")
+    starts = [words for words in printed_commands(page, "docker run") if "mys3d:mc" not in words]  # that is a client
     if not starts:
         pytest.skip(f"not applicable: {page.name} starts no container")
     for words in starts:
