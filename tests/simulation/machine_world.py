@@ -153,9 +153,13 @@ class MachineWorld(World):
             is_linked = all(
                 self.network.is_open(one.id, other.id) for one in storing for other in storing if one != other
             )
-            if not is_linked or any(node.ports is None for node in storing):
+            if not is_linked or any(node.ports is None for node in storing) or self._is_return_undecided(storing):
                 self.laws.away_at = trio.current_time() + LOOK_SECONDS
             await trio.sleep(LOOK_SECONDS)
+
+    def _is_return_undecided(self, storing: list[SimulatedNode]) -> bool:
+        """Only a leader ends the writes of one machine. Until then, a witness that reaches only that one uses it."""
+        return not any(node.leads() for node in storing) and queries.single_writer(self.laws.newest_rows()) is not None
 
     async def _operate(self) -> None:
         """The operator of the disks decides when a node is restarted."""
