@@ -8,6 +8,7 @@ import contextlib
 import math
 from collections import Counter
 from dataclasses import dataclass, field
+from itertools import permutations
 from random import Random
 
 import trio
@@ -37,7 +38,7 @@ RETURN_SECONDS = 1.0  # until a machine has noticed that the other one is back
 
 @dataclass
 class MachineLaws(Laws):
-    away_at: float = -math.inf  # when a storage machine was last down, or did not reach the other one
+    away_at: float = -math.inf  # when a storage machine last counted as away, see `_watch_machines`
     held_at: dict[Digest, float] = field(default_factory=dict)  # since when a blob has been on its way to a commit
     alone_count: int = 0  # blobs that one of two machines has acknowledged alone
     alone: set[Digest] = field(default_factory=set)  # their digests
@@ -159,7 +160,9 @@ class MachineWorld(World):
 
     def _is_return_undecided(self, storing: list[SimulatedNode]) -> bool:
         """Only a leader ends the writes of one machine. Until then, a witness that reaches only that one uses it."""
-        return not any(node.leads() for node in storing) and queries.single_writer(self.laws.newest_rows()) is not None
+        if any(node.leads() for node in storing) or queries.single_writer(self.laws.newest_rows()) is None:
+            return False
+        return not all(self.network.is_open(one.id, other.id) for one, other in permutations(self.nodes, 2))
 
     async def _operate(self) -> None:
         """The operator of the disks decides when a node is restarted."""
