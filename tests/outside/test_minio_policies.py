@@ -200,7 +200,7 @@ def test_policies_of_release_0_2_keep_their_meaning_until_the_remedies_of_the_do
         succeeds("admin policy attach m weak --user ann")
         succeeds(f"admin accesskey edit m ann-service --policy {file}")
         one.stop()
-        one.start(TODAY)
+        one.start(software=TODAY)
         one.wait_until_ready()
         succeeds(f"admin policy create m weak {file}")
         refusal = server.admin("PUT", "add-canned-policy", other.read_text(), name="other")

@@ -160,7 +160,7 @@ def test_two_machines_and_a_witness_are_upgraded_node_by_node(release: Software,
         for node in nodes:
             node.stop()
             setups.check_history(next(each for each in nodes if each is not node), setups.ROOT_KEY)
-            node.start(TODAY)
+            node.start(software=TODAY)
             node.wait_until_ready()
             setups.wait_until_healthy(node, 3)
             node.client(**setups.ROOT_KEY).put_object(Bucket=setups.PLAIN, Key="added", Body=setups.NOW["added"])
