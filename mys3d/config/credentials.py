@@ -37,15 +37,21 @@ def generate_credentials(region: str, entropy: Callable[[int], bytes] = secrets.
 
 def read_credentials(path: Path) -> Credentials | None:
     """Return what `write_credentials` wrote; None: there is no such file. Raises ValueError when it is another file."""
+    try:
+        return parse_credentials(path.read_bytes(), path)
+    except FileNotFoundError:
+        return None
+
+
+def parse_credentials(data: bytes, path: Path) -> Credentials:
+    """Raises ValueError, which names `path`."""
     parser = configparser.ConfigParser(interpolation=None)
     try:
-        parser.read_string(decode(path.read_bytes()), source=str(path))
+        parser.read_string(decode(data), source=str(path))
         section = parser[_SECTION]
         return Credentials(
             section["aws_access_key_id"], section["aws_secret_access_key"], section.get("region", "us-east-1")
         )
-    except FileNotFoundError:
-        return None
     except configparser.ParsingError:  # it repeats the line, which may be the secret
         expected = f"expected [{_SECTION}], then lines with name = value"
         raise ValueError(f"{path} is not a credentials file: {expected}") from None
@@ -54,10 +60,14 @@ def read_credentials(path: Path) -> Credentials | None:
 
 
 def write_credentials(path: Path, credentials: Credentials) -> None:
+    write_aside(path, pack_credentials(credentials))
+
+
+def pack_credentials(credentials: Credentials) -> bytes:
     text = (
         f"[{_SECTION}]\n"
         f"aws_access_key_id = {credentials.access_key}\n"
         f"aws_secret_access_key = {credentials.secret_key}\n"
         f"region = {credentials.region}\n"
     )
-    write_aside(path, text.encode())
+    return text.encode()

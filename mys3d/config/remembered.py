@@ -11,7 +11,8 @@ from typing import Any, Final
 import msgspec
 
 from mys3d.config.record import BlobsFolder
-from mys3d.filesystem.durable import exists, write_aside
+from mys3d.config.sources import IDENTITY_NAME
+from mys3d.filesystem.durable import exists, write_if_mounted
 
 REMEMBERED_NAME: Final = "settings.json"
 REMEMBERED: Final = (
@@ -34,11 +35,11 @@ def read_remembered(data: Path) -> Mapping[str, object]:
 
 
 def write_remembered(data: Path, settings: Mapping[str, object]) -> None:
-    """Keep these for the next start. Raises OSError."""
+    """Keep these for the next start. Raises OSError, also if `data` holds no node."""
     written = msgspec.json.format(msgspec.json.encode(dict(sorted(settings.items())))) + b"\n"
     path = data / REMEMBERED_NAME
     if not exists(path) or path.read_bytes() != written:
-        write_aside(path, written)
+        write_if_mounted(path, written, data / IDENTITY_NAME)
 
 
 def plain(value: object, here: Path, data: Path) -> object:

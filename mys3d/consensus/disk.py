@@ -118,8 +118,10 @@ class FileDisk:
         return self.segments[0].header.base_index
 
     def load(self) -> Loaded:
-        """Open or create the journal. Raises JournalDamaged, and then nothing was changed."""
-        self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        """Open the journal, or begin one in an empty directory. Raises JournalDamaged, and then nothing was changed.
+
+        Raises OSError without the directory: its disk may have been unmounted, and a new journal would lack the votes.
+        """
         sync_folder(self.directory.parent)
         void, paths = _split_at_reset(list_matching(self.directory, "*.log"))
         loaded = self._read(paths)

@@ -40,12 +40,14 @@ class GenerationFiles(msgspec.Struct, frozen=True):
 
     path: Path
 
-    def open(self) -> str:
+    def open(self, *, may_create: bool = True) -> str:
         """Return the name of the current generation, adopted or new, and remove leftovers.
 
         Raises StoreDamaged. The directory itself may be missing: then its store was lost, or never created.
+        Unless it `may_create` one, that raises OSError.
         """
-        self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if may_create:
+            self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
         sync_folder(self.path.parent)
         name = self.current() or self._begin()
         others = self._generations()

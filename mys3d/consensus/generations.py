@@ -48,7 +48,12 @@ class GenerationStore:
     """
 
     def __init__(
-        self, path: Path, free_bytes: Callable[[Path], int] = free_bytes, *, journal: FileDisk | None = None
+        self,
+        path: Path,
+        free_bytes: Callable[[Path], int] = free_bytes,
+        *,
+        journal: FileDisk | None = None,
+        may_create: bool = True,
     ) -> None:
         """Open or create the current store at `path`. Raises StoreDamaged, Unavailable (the machine refuses).
 
@@ -56,7 +61,7 @@ class GenerationStore:
         """
         self._files: Final = GenerationFiles(path)
         self._free_bytes: Final = free_bytes
-        self.generation = self._files.open()
+        self.generation = self._files.open(may_create=may_create)
         self._store = RocksStore(
             self._files.directory(self.generation),
             journal_index=None if journal is None else journal.peek_first_index(),

@@ -137,7 +137,7 @@ def list_matching(folder: Path, pattern: str) -> list[Path]:
         return []
 
 
-def write_aside(path: Path, data: bytes, prepare: Callable[[Path, int], None] | None = None) -> None:
+def write_aside(path: Path, data: bytes, prepare: Callable[[Path, int], object] | None = None) -> None:
     """Write beside `path`, sync, rename, sync the directory. The file is 0600.
 
     `prepare` gets the path and the descriptor of the new file while that is empty.
@@ -158,6 +158,16 @@ def write_aside(path: Path, data: bytes, prepare: Callable[[Path, int], None] | 
         unborn.unlink(missing_ok=True)
         raise
     sync_folder(path.parent)
+
+
+def write_if_mounted(path: Path, data: bytes, proof: Path) -> None:
+    """As `write_aside`, but only onto the disk that has the file `proof`. Raises OSError, as `require_mounted`."""
+
+    def check(*_: object) -> None:
+        require_mounted(proof.parent, proof.name)
+
+    check()
+    write_aside(path, data, check)  # once the new file exists, it cannot be renamed on any other disk
 
 
 def _write_and_sync(fd: int, data: bytes) -> None:

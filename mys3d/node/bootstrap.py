@@ -18,14 +18,15 @@ from mys3d.auth.admission import Description, announce
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.blobs.drives import disk_of_directory
-from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
+from mys3d.config import Credentials, NodeConfig, generate_credentials
 from mys3d.config.cluster_settings import DiskTiering, ErasureCoding
-from mys3d.config.credentials import CREDENTIALS_NAME
+from mys3d.config.credentials import CREDENTIALS_NAME, pack_credentials, parse_credentials
 from mys3d.consensus.consensus import Consensus
 from mys3d.disks import devices
 from mys3d.disks.local import LocalDisks
 from mys3d.duties.membership.key_rotation import write_down
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.filesystem.durable import Files
 from mys3d.messages import Message
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
@@ -68,10 +69,11 @@ async def become_ready(
     known: Acquaintances,
     consensus: Consensus,
     local: LocalDisks,
+    files: Files,
 ) -> str:
     """Create the cluster, or continue with the existing one. Returns the name of this node."""
     if founding.is_founder(identity):
-        plan = await trio.to_thread.run_sync(first_start_of, config, identity, local)
+        plan = await trio.to_thread.run_sync(first_start_of, config, identity, local, files)
         await first_start(ports, keys, plan)
     await catch_up(ports)
     known.have_caught_up()
@@ -79,15 +81,15 @@ async def become_ready(
         await ensure_bucket(ports, parse_bucket_name(config.bucket), AccessKey(config.access_key))
     name = await introduce(ports, config, identity)
     await consensus.flush()  # older software looks there, before it replays anything, whether it may start
-    await until_settled(partial(follow_variables, config, ports, keys.vault))
-    await compare_root_key(config, ports, keys.vault)
+    await until_settled(partial(follow_variables, config, files, ports, keys.vault))
+    await compare_root_key(config, files, ports, keys.vault)
     initial = msgspec.structs.replace(settings_of(config), **dict.fromkeys(config.enforced_settings))
     for difference in settings_that_differ(ports, initial):
         log.warning("a setting of the cluster differs from this node's configuration", setting=difference)
     return name
 
 
-async def wait_to_open(config: NodeConfig, identity: Identity, ports: Ports, begun: trio.Event) -> bool:
+async def wait_to_open(config: NodeConfig, files: Files, identity: Identity, ports: Ports, begun: trio.Event) -> bool:
     """Keep the ports of a new cluster closed until it has its root key and its first buckets, but not for long.
 
     Tests send requests as soon as a port answers. An existing cluster answers at once, with what it waits for, unless
@@ -95,7 +97,7 @@ async def wait_to_open(config: NodeConfig, identity: Identity, ports: Ports, beg
     """
     view = ports.registry.view()
     has_cluster, settings = queries.cluster(view) is not None, queries.settings(view)
-    is_changed = await trio.to_thread.run_sync(has_changes, config, settings if has_cluster else None)
+    is_changed = await trio.to_thread.run_sync(has_changes, config, files, settings if has_cluster else None)
     if is_changed or (founding.is_founder(identity) and not has_cluster):
         with trio.move_on_after(limits.first_start_seconds):
             await begun.wait()
@@ -117,9 +119,9 @@ async def catch_up(ports: Ports) -> None:
         await trio.sleep(limits.membership_tick_seconds)  # a barrier without a majority fails at once
 
 
-def first_start_of(config: NodeConfig, identity: Identity, local: LocalDisks) -> FirstStart:
+def first_start_of(config: NodeConfig, identity: Identity, local: LocalDisks, files: Files) -> FirstStart:
     """What the founder of a cluster needs to know; generates and keeps a root key when none is configured."""
-    access_key, secret_key = _root_key(config)
+    access_key, secret_key = _root_key(config, files)
     return FirstStart(
         cluster_id=identity.cluster_id,
         name=config.name,
@@ -207,18 +209,25 @@ def disks_count(config: NodeConfig, local: LocalDisks) -> int:
     return len(set(devices.merged(disks).values()))
 
 
-def _root_key(config: NodeConfig) -> tuple[str, str]:
+def _root_key(config: NodeConfig, files: Files) -> tuple[str, str]:
     if config.access_key is not None and config.secret_key is not None:
         return config.access_key, config.secret_key
-    path = config.data / CREDENTIALS_NAME
     try:
-        kept = read_credentials(path)
+        kept = _kept_key(config, files)
     except ValueError as error:
         raise Unavailable(str(error)) from error
     if kept is None:
         kept = generate_credentials(config.region)
-        write_credentials(path, kept)
+        files.write(CREDENTIALS_NAME, pack_credentials(kept))
     return kept.access_key, kept.secret_key
+
+
+def _kept_key(config: NodeConfig, files: Files) -> Credentials | None:
+    """From any mirror that can be read. Raises ValueError, OSError."""
+    try:
+        return parse_credentials(files.read(CREDENTIALS_NAME), config.data / CREDENTIALS_NAME)
+    except FileNotFoundError:
+        return None
 
 
 async def _store_settings(ports: Ports, settings: ChangeSettings) -> None:
@@ -285,7 +294,7 @@ async def introduce(ports: Ports, config: NodeConfig, identity: Identity) -> str
     return own.name
 
 
-async def compare_root_key(config: NodeConfig, ports: Ports, vault: Vault) -> None:
+async def compare_root_key(config: NodeConfig, files: Files, ports: Ports, vault: Vault) -> None:
     """Look at the configured key and at the file, once this node has caught up. Never stops a start."""
     try:
         access_key, secret = AccessKey(config.access_key or ""), config.secret_key
@@ -295,18 +304,18 @@ async def compare_root_key(config: NodeConfig, ports: Ports, vault: Vault) -> No
                 configured=access_key,
                 remedy=str(Message("start.configure-root-key")),
             )
-        await _renew_file(config, ports, vault)
+        await _renew_file(config, files, ports, vault)
     except (OSError, ValueError, Unavailable) as error:
         log.warning("root's key on this machine was not compared with the cluster's", why=str(error))
 
 
-async def _renew_file(config: NodeConfig, ports: Ports, vault: Vault) -> None:
-    path = config.data / CREDENTIALS_NAME
-    kept = read_credentials(path)
+async def _renew_file(config: NodeConfig, files: Files, ports: Ports, vault: Vault) -> None:
+    kept = await trio.to_thread.run_sync(_kept_key, config, files)
     if kept is None or not is_other_root_key(ports, vault, AccessKey(kept.access_key), kept.secret_key):
         return
     found = await ports.registry.scan(queries.current_root_key)
     if found is not None:
         secret = vault.open(found.access_key, found.sealed_secret)
-        write_credentials(path, Credentials(found.access_key, secret, config.region))
-        log.info("wrote root's present key", path=str(path))
+        text = pack_credentials(Credentials(found.access_key, secret, config.region))
+        await trio.to_thread.run_sync(files.write, CREDENTIALS_NAME, text)
+        log.info("wrote root's present key", path=str(config.data / CREDENTIALS_NAME))

@@ -389,7 +389,7 @@ class Node:
             async with trio.open_nursery() as front:
                 opened, is_open = trio.open_memory_channel[Bound](1)
                 drivers.start_soon(self._begin, is_open, on_ready)
-                self.is_held = await wait_to_open(self.config, self.identity, self.ports, self.begun)
+                self.is_held = await wait_to_open(self.config, self.files, self.identity, self.ports, self.begun)
                 bound = await front.start(self._front)
                 async with announced(self.config, self.files, founding.addresses_of(self.config), self.run_name):
                     self.announced.set()
@@ -436,8 +436,8 @@ class Node:
         """Say that this node is ready, as soon as it is."""
         sources = await trio.to_thread.run_sync(sources_of, self.config)
         config = without_declared(self.config, sources)
-        known, local = self.acquaintances, self.files.local_disks
-        name = await become_ready(config, self.identity, self.ports, self.keys, known, self.consensus, local)
+        known, files, local = self.acquaintances, self.files, self.files.local_disks
+        name = await become_ready(config, self.identity, self.ports, self.keys, known, self.consensus, local, files)
         await trio.to_thread.run_sync(self.files.copy_files)
         await self.placing.begin()
         if config.drives or config.disk_classes:

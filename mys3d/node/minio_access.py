@@ -23,7 +23,7 @@ from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import ClusterSettings, RootAccess
 from mys3d.config.minio_access import ROOT_ACCESS, refuses_root, variable_refusals
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
-from mys3d.filesystem.durable import write_aside
+from mys3d.filesystem.durable import Files
 from mys3d.messages import Message, clauses
 from mys3d.model.names import AccessKey
 from mys3d.ports import Ports
@@ -45,7 +45,7 @@ class _Configured(msgspec.Struct, frozen=True):
     kms_secret: bytes
 
 
-def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> bool:
+def has_changes(config: NodeConfig, files: Files, settings: ClusterSettings | None = None) -> bool:
     """True when this start may take access away, so that no request should be answered before. Blocks.
 
     `settings`: those of the cluster. None: this node does not know them yet.
@@ -55,7 +55,7 @@ def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> 
     may_close = settings is None or settings.root_access is RootAccess.ON
     if may_close and refuses_root(config.minio_restrictions.get(ROOT_ACCESS, "")):
         return True
-    previous = _read_previous(config)
+    previous = _read_previous(config, files)
     if previous is None:
         return False
     present = _configured(config, previous)
@@ -64,11 +64,11 @@ def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> 
     return previous != present or bool(variable_refusals(config.minio_restrictions))
 
 
-async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> None:
+async def follow_variables(config: NodeConfig, files: Files, ports: Ports, vault: Vault) -> None:
     """Safe to repeat. Raises Rejected: the node must not start; Unavailable, OutcomeUnknown: try again."""
     path = config.data / PREVIOUS_NAME
     await ports.registry.barrier()
-    previous = await trio.to_thread.run_sync(_read_previous, config)
+    previous = await trio.to_thread.run_sync(_read_previous, config, files)
     present = _configured(config, previous or _Configured(ports.entropy.token(_SALT_BYTES), b"", "", b""))
     # These two checks do not depend on `minio_access`, because the objects that were encrypted with the key stay.
     if previous is not None and previous.kms_secret not in (b"", present.kms_secret):
@@ -78,7 +78,7 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
         present = replace(present, kms_secret=b"")  # so the next start may have the right one
     if not queries.settings(ports.registry.view()).has_minio_access:
         if previous is not None and not previous.kms_secret:
-            await trio.to_thread.run_sync(path.unlink)
+            await trio.to_thread.run_sync(files.remove, PREVIOUS_NAME)
         return
     if refusals := variable_refusals(config.minio_restrictions):
         raise Rejected(Reason.INVALID_COMMAND, clauses(refusals))
@@ -87,7 +87,7 @@ async def follow_variables(config: NodeConfig, ports: Ports, vault: Vault) -> No
     is_new = previous is not None and previous.root_access != present.root_access
     await _set_root_access(ports, present.root_access, is_new=is_new)
     if present != previous:
-        await trio.to_thread.run_sync(write_aside, path, msgspec.json.encode(present))
+        await trio.to_thread.run_sync(files.write, PREVIOUS_NAME, msgspec.json.encode(present))
 
 
 async def _follow_root_key(config: NodeConfig, ports: Ports, vault: Vault, previous: _Configured | None) -> None:
@@ -158,11 +158,11 @@ def _configured(config: NodeConfig, previous: _Configured) -> _Configured:
     return _Configured(previous.salt, root_digest, root_access, digest(config.minio_kms_secret))
 
 
-def _read_previous(config: NodeConfig) -> _Configured | None:
+def _read_previous(config: NodeConfig, files: Files) -> _Configured | None:
     """None: this is the node's first start with `minio_access`. Raises Rejected."""
     path = config.data / PREVIOUS_NAME
     try:
-        return msgspec.json.decode(path.read_bytes(), type=_Configured)
+        return msgspec.json.decode(files.read(PREVIOUS_NAME), type=_Configured)
     except FileNotFoundError:
         return None
     except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:

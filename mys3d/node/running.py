@@ -29,7 +29,6 @@ from mys3d.node.identity import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
 from mys3d.node.mirror_lists import finding
-from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.metadata import Metadata, newest_mirror, only_mirror
 from mys3d.node.ownership.probing import await_spin_up
 from mys3d.node.start_attempts import StartAttempts
@@ -94,7 +93,7 @@ def _prepare(config: NodeConfig) -> None:
     attempts, failure = StartAttempts(config), None
     while True:
         try:
-            empty = _find_empty_directory(config)
+            empty = _find_empty_directory(config, attempts)
             break
         except (OSError, Unavailable) as error:
             if not attempts.may_repeat(error):
@@ -107,13 +106,14 @@ def _prepare(config: NodeConfig) -> None:
     founding.open_identity(empty, MachineEntropy(), MachineClock())
 
 
-def _find_empty_directory(config: NodeConfig) -> NodeConfig | None:
+def _find_empty_directory(config: NodeConfig, attempts: StartAttempts) -> NodeConfig | None:
     """Finish a rejoin, and check the identity. None: the node has one."""
     if rejoining.is_begun(newest_mirror(config).data):
         rejoining.finish(only_mirror(config))
-    chosen = starting.choose(config).config
+    start = attempts.choose()
+    chosen, seen = start.config, start.survey.at(start.config.data)
     founding.refuse_unfinished(chosen)
-    if not identities.exists(chosen.data):
+    if not identities.exists(chosen.data) and (seen is None or not seen.node):  # otherwise its disk has just gone
         return chosen
     identities.load(chosen.data)  # a damaged one is reported before any disk is written to
     return None
@@ -128,9 +128,9 @@ async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None, ho
         attempts = StartAttempts(config)
         while not stop.is_set():
             try:
-                end = await _lived(config, stop, on_ready, attempts, host)
+                end = await _lived(stop, on_ready, attempts, host)
             except (OSError, Unavailable, ExceptionGroup) as error:
-                if not attempts.may_repeat(error):
+                if attempts.is_over or not await trio.to_thread.run_sync(attempts.may_repeat, error):
                     raise
                 end = partial(begin_again, "a disk failed")
             if end is None:
@@ -142,12 +142,10 @@ async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None, ho
             await files_can_be_opened(stop)
 
 
-async def _lived(
-    config: NodeConfig, stop: trio.Event, on_ready: Ready | None, attempts: StartAttempts, host: Host
-) -> Amends | None:
+async def _lived(stop: trio.Event, on_ready: Ready | None, attempts: StartAttempts, host: Host) -> Amends | None:
     """Run once. Returns what must be done before the next run: replace the rows or the journal."""
     amends: list[Amends] = []
-    start = await trio.to_thread.run_sync(starting.choose, config)
+    start = await trio.to_thread.run_sync(attempts.choose)
     attempts.is_over |= start.found is None  # it has no other mirror to turn to
     metadata = Metadata(start, host)
     try:
@@ -157,8 +155,10 @@ async def _lived(
             _keep_disk_classes(metadata)
             async with _blobs_of(metadata) as blobs:
                 node = _wired(metadata, blobs, stop)
-                attempts.is_over = True
-                await node.run(on_ready)
+                try:
+                    await node.run(on_ready)
+                finally:
+                    attempts.is_over |= node.begun.is_set() and node.announced.is_set()
         except* RowDamaged as misread:
             if not metadata.distrust(verbatim(_first(misread))):
                 raise
@@ -213,7 +213,8 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
 
 
 def _renew_registry(why: str, metadata: Metadata) -> None:
-    rebirth.put_registry_aside(metadata.keep_one().registry_path, why, MachineClock().now())
+    if (config := metadata.keep_damaged()) is not None:
+        rebirth.put_registry_aside(config.registry_path, why, MachineClock().now())
 
 
 def _renew_journal(why: str, metadata: Metadata) -> None:

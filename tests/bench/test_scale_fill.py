@@ -46,6 +46,7 @@ def data(tmp_path: Path) -> Path:
         assert isinstance(outcome, Applied), outcome
     store.write(overlay.writes())
     store.close()
+    (identity.directory / "journal").mkdir()
     FileDisk(identity.directory / "journal", identity.cluster_id).load()
     return identity.directory
 

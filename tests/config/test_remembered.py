@@ -14,6 +14,7 @@ def started(data: Path, **flags: object) -> NodeConfig:
     sources = Sources({}, directory=data.parent, host_name="box")
     config = load_config({"data": data, **flags}, sources, read_remembered=read_remembered)
     data.mkdir(exist_ok=True)
+    (data / "identity").touch()
     write_remembered(data, config.remembered)
     return config
 

@@ -194,6 +194,7 @@ class Cluster:
             disk = self.disks.setdefault(node, SimulatedDisk())
         else:
             disk = FileDisk(self.directory / node[:4], CLUSTER)
+            disk.directory.mkdir(parents=True, exist_ok=True)
         rows = self.rows.setdefault(node, Rows())
         seams = {"sync": self.sync} if self.sync else {}
         if self.keep is not None:

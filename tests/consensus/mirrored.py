@@ -83,6 +83,8 @@ class Machine:
 
     def start(self):
         self.set = MirrorSet(self.listed, CLUSTER, lambda places, lost: self.record(places, lost))
+        if self.listed == (self.a,) and self.last == 1:  # a first start
+            self.a.journal.mkdir(exist_ok=True)
         self.store, self.disk = self.set.store, self.set.journal()
         self.loaded = self.disk.load()
         self.last = self.loaded.entries[-1][1]

@@ -268,9 +268,16 @@ def test_a_new_segment_is_on_disk_with_its_name_before_the_journal_is_open(opene
 
 def test_a_new_journal_has_its_directory_synced_in_the_one_above(calls, tmp_path):
     disk = FileDisk(tmp_path / "journal", CLUSTER)
+    disk.directory.mkdir()
     disk.load()
     disk.close()
     assert calls[0] == ("fsync", tmp_path.name, b"")
+
+
+def test_no_journal_is_begun_in_the_mount_point_of_a_disk_that_is_gone(tmp_path):
+    with pytest.raises(FileNotFoundError):
+        FileDisk(tmp_path / "journal", CLUSTER).load()
+    assert list(tmp_path.iterdir()) == []
 
 
 def prefixes(before, after):
@@ -287,6 +294,7 @@ def prefixes(before, after):
 @pytest.mark.parametrize("rolls", [150, 1 << 20], ids=["with_a_roll", "without_a_roll"])
 def test_every_prefix_of_a_write_opens_with_all_that_was_written_before(tmp_path, rolls):
     source = tmp_path / "source"
+    source.mkdir()
     disk = FileDisk(source, CLUSTER, segment_bytes_max=rolls)
     disk.load()
     disk.write(work(2, term=(1, None)))

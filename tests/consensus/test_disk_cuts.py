@@ -36,6 +36,7 @@ def opened(path, generation=""):
 
 
 def begun(path, *works):
+    path.mkdir(exist_ok=True)
     disk = FileDisk(path, CLUSTER)
     disk.load()
     for item in (work(2, 3, term=(1, VOTER)), *works):

@@ -58,9 +58,9 @@ class Box:
     def with_lists(self, survive: int) -> Keeper:
         """Identity and lists, as a node leaves them; its journal is an empty file."""
         identity = founding.open_identity(self.config, MachineEntropy(), MachineClock())
-        for place in self.places:
-            place.mkdir(parents=True, exist_ok=True)
-            rebirth.life_of(place, identity)
+        rebirth.life_of(self.places[0], identity)
+        for place in self.places[1:]:
+            shutil.copytree(self.places[0] / founding.JOURNAL_NAME, place / founding.JOURNAL_NAME, dirs_exist_ok=True)
         keeper = self.keeper()
         keeper.describe(self.places, survive, survive + 1, uses_home=True)
         keeper.record(tuple(map(keeper.place_of, self.places[: survive + 1])), {})

@@ -22,6 +22,7 @@ from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.disks import devices
 from mys3d.disks.local import LocalDisks
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Folder
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId
 from mys3d.node.bootstrap import (
@@ -213,14 +214,14 @@ async def test_a_key_that_differs_is_named_and_its_file_written_again(config_of:
     config = config_of()
     config.data.mkdir()
     with structlog.testing.capture_logs() as said:
-        await compare_root_key(config, ports, vault)
+        await compare_root_key(config, Folder(config.data), ports, vault)
     assert [line["configured"] for line in said] == ["ROOTKEY"]
     assert list(config.data.iterdir()) == []
     write_credentials(config.data / "credentials", Credentials("ROOTKEY", "of last year"))
-    await compare_root_key(config_of(access_key=None, secret_key=None), ports, vault)
+    await compare_root_key(config_of(access_key=None, secret_key=None), Folder(config.data), ports, vault)
     assert read_credentials(config.data / "credentials") == Credentials("ROOTKEY", "present-secret")
     with structlog.testing.capture_logs() as said:
-        await compare_root_key(config_of(secret_key="present-secret"), ports, vault)
+        await compare_root_key(config_of(secret_key="present-secret"), Folder(config.data), ports, vault)
     assert said == []
 
 
@@ -230,7 +231,7 @@ async def test_a_file_that_cannot_be_read_stops_no_start(config_of: Callable[...
     config.data.mkdir()
     (config.data / "credentials").write_text("not what a node writes")
     with structlog.testing.capture_logs() as said:
-        await compare_root_key(config, ports, Vault(bytes(32)))
+        await compare_root_key(config, Folder(config.data), ports, Vault(bytes(32)))
     assert "was not compared" in said[0]["event"]
 
 

@@ -13,11 +13,13 @@ from mys3d.admin.access.users import rotate_secrets
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
-from mys3d.config.cluster_settings import MinioAccess, RootAccess
+from mys3d.config.cluster_settings import ClusterSettings, MinioAccess, RootAccess
 from mys3d.errors import Rejected
+from mys3d.filesystem.durable import Folder
 from mys3d.model.names import UserId
+from mys3d.node import minio_access
 from mys3d.node.bootstrap import first_start
-from mys3d.node.minio_access import PREVIOUS_NAME, follow_variables, has_changes
+from mys3d.node.minio_access import PREVIOUS_NAME, follow_variables
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings, CreateKey, CreateUser
@@ -26,6 +28,10 @@ from tests.node.test_bootstrap import PLAN, ports  # noqa: F401 # a fixture
 
 FIRST = ("the-root", "first-secret")
 ONE, OTHER = ({"MINIO_KMS_SECRET_KEY": f"key:{base64.b64encode(each * 32).decode()}"} for each in (b"1", b"2"))
+
+
+def has_changes(config: NodeConfig, settings: ClusterSettings | None = None) -> bool:
+    return minio_access.has_changes(config, Folder(config.data), settings)
 
 
 @dataclass(frozen=True)
@@ -42,7 +48,8 @@ class Cluster:
     async def start(self, node: str, key: tuple[str, str] | None = FIRST, **environ: str) -> tuple[str, str]:
         """Returns root's key afterwards."""
         config = self.config(node, key, **environ)
-        await follow_variables(config, replace(self.ports, minio_kms_secret=config.minio_kms_secret), self.vault)
+        files = Folder(config.data)
+        await follow_variables(config, files, replace(self.ports, minio_kms_secret=config.minio_kms_secret), self.vault)
         root = queries.current_root_key(self.ports.registry.view())
         return root.access_key, self.vault.open(root.access_key, root.sealed_secret)
 

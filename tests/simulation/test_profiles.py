@@ -40,6 +40,7 @@ def test_rot_in_fresh_batches_is_damage_and_never_a_torn_tail(seed: int, monkeyp
     DISKS["t"] = disk = Disk("/simulated/t", Random(seed))
     disk.boot()
     folder = SimulatedPath("/simulated/t/journal")
+    folder.mkdir()
     journal = FileDisk(folder, b"c" * 16)
     journal.load()
     for index in range(2, 14):

@@ -24,6 +24,8 @@ from mys3d.registry.queries import applied
 
 INCARNATION_NAME: Final = "incarnation"  # the node keeps this file beside the segments
 
+_Ends = dict[Mirror, tuple[int, int]]  # index and term of the last entry that the rows of each open store have applied
+
 
 class MirrorDamaged(StoreDamaged):
     """No mirror has both a journal and rows that can be used. `place`: the damaged registry beside the best journal."""
@@ -41,16 +43,16 @@ def open_mirrors(mirrors: MirrorList, cluster_id: bytes) -> bool:
     if len(mirrors.current) == 1:
         _open_only(cluster_id, mirrors.current[0])
         return False
-    _, unopened = mirrors.each(mirrors.current, partial(_open_existing, cluster_id), limits.mirror_open_seconds)
+    ends, unopened = mirrors.each(mirrors.current, partial(_open_existing, cluster_id), limits.mirror_open_seconds)
     _raise_unless_faults(unopened)
     loaded, unloaded = _load_all(mirrors, cluster_id)
     if not loaded:
-        _keep_for_load(mirrors, cluster_id, unopened, unloaded)
+        _keep_for_load(mirrors, cluster_id, ends, unopened, unloaded)
         return False
-    if _keep_ahead(mirrors, loaded, unopened):
+    if _keep_ahead(mirrors, loaded, ends):
         return False
     loaded = _align(mirrors, loaded, unloaded)
-    if _keep_fitting(mirrors, loaded, unopened):
+    if _keep_fitting(mirrors, loaded, ends, unopened):
         return True
     kept = mirrors.current[0]
     if not kept.has_store:
@@ -66,7 +68,9 @@ def load_mirrors(mirrors: MirrorList, cluster_id: bytes) -> Loaded:
     if not loaded:
         raise _first_cause(unloaded)
     loaded = _align(mirrors, loaded, unloaded)
-    _keep_fitting(mirrors, loaded, {})
+    ends, unread = mirrors.read_applied(mirrors.current)
+    mirrors.judge(unread)
+    _keep_fitting(mirrors, loaded, ends, {})
     return min((loaded[mirror] for mirror in mirrors.current), key=lambda found: found.entries[0][1])
 
 
@@ -74,13 +78,9 @@ class _Missing(FileNotFoundError):
     """There is no journal, or no store: opening it would create one."""
 
 
-def _open(cluster_id: bytes, mirror: Mirror) -> None:
-    mirror.open_store(FileDisk(mirror.place.journal, cluster_id))
-
-
 def _open_only(cluster_id: bytes, mirror: Mirror) -> None:
     try:
-        _open(cluster_id, mirror)
+        mirror.open_store(FileDisk(mirror.place.journal, cluster_id))
     except StoreDamaged as error:
         raise _of_place(error, mirror.place) from error
 
@@ -90,10 +90,12 @@ def _of_place(error: Exception, place: Place) -> Exception:
     return MirrorDamaged(str(error), place) if is_damage else error
 
 
-def _open_existing(cluster_id: bytes, mirror: Mirror) -> None:
+def _open_existing(cluster_id: bytes, mirror: Mirror) -> tuple[int, int]:
+    """Returns the entry with which its rows end. They are not read again, since a failure then would end the start."""
     if not GenerationFiles(mirror.place.registry).has_store():
         raise _Missing(errno.ENOENT, "the registry is missing", str(mirror.place.registry))
-    _open(cluster_id, mirror)
+    mirror.open_store(FileDisk(mirror.place.journal, cluster_id), may_create=False)
+    return applied(mirror.store.reader())
 
 
 def _raise_unless_faults(errors: dict[Mirror, Exception]) -> None:
@@ -136,12 +138,16 @@ def _first_cause(errors: dict[Mirror, Exception]) -> Exception:
 
 
 def _keep_for_load(
-    mirrors: MirrorList, cluster_id: bytes, unopened: dict[Mirror, Exception], unloaded: dict[Mirror, Exception]
+    mirrors: MirrorList,
+    cluster_id: bytes,
+    ends: _Ends,
+    unopened: dict[Mirror, Exception],
+    unloaded: dict[Mirror, Exception],
 ) -> None:
     """No journal is usable. Keep the mirrors whose `load` will say so, or the best one if all journals are missing."""
     opened = [mirror for mirror in mirrors.current if mirror not in unopened]
     if all(isinstance(error, _Missing) for error in unloaded.values()):
-        kept = max(opened, key=lambda mirror: applied(mirror.store.reader())[0], default=mirrors.current[0])
+        kept = max(opened, key=lambda mirror: ends[mirror][0], default=mirrors.current[0])
         _lose_others(mirrors, [kept], unloaded)
         if not kept.has_store:
             _open_only(cluster_id, kept)
@@ -151,11 +157,11 @@ def _keep_for_load(
         raise Unavailable(f"no mirror can be used: {_first_cause(unloaded)}; {_first_cause(unopened)}")
 
 
-def _keep_ahead(mirrors: MirrorList, loaded: dict[Mirror, Loaded], unopened: dict[Mirror, Exception]) -> bool:
+def _keep_ahead(mirrors: MirrorList, loaded: dict[Mirror, Loaded], ends: _Ends) -> bool:
     """Rows beyond the end of every journal prove that entries were lost. Keep only these, so that the node says so."""
     last = max(found.entries[-1][1] for found in loaded.values())
     for mirror in mirrors.current:
-        if mirror not in unopened and (index := applied(mirror.store.reader())[0]) > last:
+        if mirror in ends and (index := ends[mirror][0]) > last:
             why = f"the registry in {mirror.place.registry} has applied entry {index}, which no journal holds"
             _lose_others(mirrors, [mirror], dict.fromkeys(mirrors.current, Unavailable(why)))
             return True
@@ -210,11 +216,13 @@ def _last_common(ours: list[Entry], theirs: list[Entry]) -> int | None:
     return None
 
 
-def _keep_fitting(mirrors: MirrorList, loaded: dict[Mirror, Loaded], unopened: dict[Mirror, Exception]) -> bool:
+def _keep_fitting(
+    mirrors: MirrorList, loaded: dict[Mirror, Loaded], ends: _Ends, unopened: dict[Mirror, Exception]
+) -> bool:
     """Lose the mirrors whose rows their journal does not continue. False: that is true of all, and one is kept."""
     reasons = dict(unopened)
     for mirror in mirrors.current:
-        misfit = "" if mirror in unopened else _misfit(loaded[mirror].entries, *applied(mirror.store.reader()))
+        misfit = "" if mirror in unopened else _misfit(loaded[mirror].entries, *ends[mirror])
         if misfit:
             reasons[mirror] = Unavailable(f"the registry in {mirror.place.registry} {misfit}")
     fitting = [mirror for mirror in mirrors.current if mirror not in reasons]

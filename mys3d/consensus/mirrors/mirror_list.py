@@ -31,6 +31,7 @@ from mys3d.disks.threads import Results, Worker, in_background
 from mys3d.errors import Unavailable, own_message_of
 from mys3d.messages import Message
 from mys3d.registry.codec import RowDamaged
+from mys3d.registry.queries import applied
 
 T = TypeVar("T")
 
@@ -84,8 +85,8 @@ class Mirror:
         """Why it is not used any more."""
         return self.status.cause
 
-    def open_store(self, journal: FileDisk | None = None) -> None:
-        self.store, self.has_store = GenerationStore(self.place.registry, journal=journal), True
+    def open_store(self, journal: FileDisk | None = None, *, may_create: bool = True) -> None:
+        self.store, self.has_store = GenerationStore(self.place.registry, journal=journal, may_create=may_create), True
 
     def use_disk(self, disk: FileDisk) -> None:
         self.close_disk()
@@ -174,6 +175,17 @@ class MirrorList:
                 raise min((errors[mirror] for mirror in failed), key=lambda error: isinstance(error, StoreDamaged))
             for mirror in failed:
                 self.lose(mirror, _cause_of_job(mirror, errors[mirror]))
+
+    def read_applied(self, mirrors: Sequence[Mirror]) -> tuple[dict[Mirror, tuple[int, int]], dict[Mirror, Exception]]:
+        """The index and term with which the rows of each end, or else its error, which says nothing of the others."""
+        values: dict[Mirror, tuple[int, int]] = {}
+        errors: dict[Mirror, Exception] = {}
+        for mirror in mirrors:
+            try:
+                values[mirror] = applied(mirror.store.reader())
+            except (OSError, Unavailable, RowDamaged) as error:
+                errors[mirror] = error
+        return values, errors
 
     def keep_only(self, kept: Mirror, why: Message, *, is_installing: bool = False) -> None:
         """Lose all other mirrors, and record that. Blocking. Raises Unavailable: `kept` itself is lost."""

@@ -61,8 +61,12 @@ class MirroredStore:
 
     def level(self) -> None:
         """Read the mirror that is furthest behind. Before the first write, whenever a start has lost mirrors."""
+        ends: dict[Mirror, tuple[int, int]] = {}
+        if len(self._mirrors.current) > 1:
+            ends, unread = self._mirrors.read_applied(self._mirrors.current)
+            self._mirrors.judge(unread)
         current = self._mirrors.current
-        indexes = [applied(mirror.store.reader())[0] for mirror in current] if len(current) > 1 else [0]
+        indexes = [ends[mirror][0] for mirror in current] if len(current) > 1 else [0]
         for mirror, index in zip(current, indexes, strict=True):
             mirror.is_level = index == min(indexes)
             mirror.ahead_index = 0 if mirror.is_level else index

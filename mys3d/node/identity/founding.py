@@ -16,7 +16,7 @@ from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
 from mys3d.disks.devices import file_system_number
 from mys3d.errors import Unavailable
-from mys3d.filesystem.durable import exists, nearest_existing, require_mounted
+from mys3d.filesystem.durable import exists, nearest_existing
 from mys3d.messages import Message
 from mys3d.model.members import Addresses
 from mys3d.node.identity import belongings, known_directories
@@ -72,7 +72,6 @@ def owners_of_blobs(config: NodeConfig) -> dict[Path, bytes]:
 def keep_settings(config: NodeConfig, **known: object) -> None:
     """Save the settings of this start, and the node's name and zone in the cluster, for the next one."""
     try:
-        require_mounted(config.data, identities.NAME)
         write_remembered(config.data, {**config.remembered, **known})
     except OSError as error:
         log.warning("the settings could not be saved: give them again at the next start", why=str(error))

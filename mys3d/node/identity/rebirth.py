@@ -16,12 +16,21 @@ import msgspec
 import structlog
 
 from mys3d import limits
+from mys3d.config.sources import IDENTITY_NAME
 from mys3d.consensus.disk import BASE, FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.identity import JournalForgot, Life
 from mys3d.consensus.mirrors.filling import JOURNAL_FILES
 from mys3d.errors import Unavailable
-from mys3d.filesystem.durable import exists, is_directory, list_matching, sync_folder, write_aside
+from mys3d.filesystem.durable import (
+    exists,
+    is_directory,
+    list_matching,
+    require_mounted,
+    sync_folder,
+    write_aside,
+    write_if_mounted,
+)
 from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Instant
@@ -47,12 +56,16 @@ class _Stored(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def life_of(data: Path, identity: Identity) -> Life:
-    """In which incarnation this node may use its journal. Raises JournalForgot: in none that it voted in."""
+    """In which incarnation this node may use its journal. Raises JournalForgot: in none that it voted in.
+
+    Raises OSError if the disk is gone: an empty mount point is neither a first start nor a lost journal.
+    """
     journal, begun = data / founding.JOURNAL_NAME, data / founding.BEGUN_NAME
     has_begun, has_log = exists(begun), bool(list_matching(journal, "*.log"))
+    stored = _read(journal / INCARNATION_NAME)
+    require_mounted(data, IDENTITY_NAME)
     if has_begun and not has_log:
         raise JournalForgot(f"{journal} is empty, but this node has kept its log there")
-    stored = _read(journal / INCARNATION_NAME)
     if stored is None and has_begun and begun.read_bytes() == _NAMED:
         raise JournalForgot(f"{journal} does not say whose it is")
     if stored is None:  # a first start, or a journal of a release whose journals had no name
@@ -67,7 +80,7 @@ def remember_log(data: Path) -> None:
     """Note durably that this node keeps a log from now on, and that it has a name."""
     path = data / founding.BEGUN_NAME
     if not exists(path) or path.read_bytes() != _NAMED:
-        write_aside(path, _NAMED)
+        write_if_mounted(path, _NAMED, data / IDENTITY_NAME)
 
 
 def begin_again_as_learner(
@@ -151,7 +164,8 @@ def _digest_line(note: bytes) -> bytes:
 
 
 def _write(journal: Path, stored: _Stored) -> None:
-    journal.mkdir(mode=0o700, parents=True, exist_ok=True)
+    require_mounted(journal.parent, IDENTITY_NAME)
+    journal.mkdir(mode=0o700, exist_ok=True)
     sync_folder(journal.parent)
     note = msgspec.json.encode(stored)
     write_aside(journal / INCARNATION_NAME, note + b"\n" + _digest_line(note))

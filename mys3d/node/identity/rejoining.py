@@ -15,7 +15,7 @@ import structlog
 from mys3d.blobs.identity import STAMP_FILE
 from mys3d.config import NodeConfig
 from mys3d.consensus.generation_files import GenerationFiles
-from mys3d.filesystem.durable import exists, require_mounted, sync_folder, write_aside
+from mys3d.filesystem.durable import exists, sync_folder, write_if_mounted
 from mys3d.node.identity import founding, rebirth
 from mys3d.peers import identity as identities
 
@@ -33,8 +33,7 @@ def is_begun(data: Path) -> bool:
 def note_removal(data: Path) -> None:
     """Note that this directory needs `join --rejoin`. The node itself asks its cluster at each start."""
     try:
-        require_mounted(data, identities.NAME)
-        write_aside(data / REMOVED_NAME, b"")
+        write_if_mounted(data / REMOVED_NAME, b"", data / identities.NAME)
     except OSError as error:
         log.warning("the removal of this node was not noted in its directory", why=str(error))
 

@@ -14,7 +14,7 @@ from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.config.sources import IDENTITY_MARK, IDENTITY_NAME, LOOPBACK_NAME, NODE_FILE
 from mys3d.consensus.mirrors.filling import JOURNAL_FILES
 from mys3d.consensus.mirrors.mirror_set import Place, empty_place
-from mys3d.filesystem.durable import exists, list_matching, sync_folder, write_aside
+from mys3d.filesystem.durable import exists, list_matching, sync_folder, write_if_mounted
 from mys3d.filesystem.format_numbers import renumbered
 from mys3d.filesystem.own_files import remove_own
 from mys3d.model.digest import digest_of
@@ -92,9 +92,11 @@ def write_all(place: Path, contents: Contents) -> None:
             sync_folder(path.parent)
             continue
         if not exists(path.parent):
+            require_list(place)
             path.parent.mkdir(mode=0o700)
             sync_folder(place)
-        write_aside(path, data)
+        write_if_mounted(path, data, place / LIST_NAME)
+    require_list(place)  # if the disk went meanwhile, a file that was to be removed may still be on it
 
 
 def write_new(place: Path, contents: Contents) -> None:

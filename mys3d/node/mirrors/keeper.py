@@ -27,7 +27,7 @@ from mys3d.disks.local import THIS_HOST, Host, LocalDisks
 from mys3d.disks.states import Event
 from mys3d.disks.status import Outages
 from mys3d.errors import Unavailable, own_message_of
-from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
+from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside, write_if_mounted
 from mys3d.filesystem.own_files import own_in
 from mys3d.messages import Message
 from mys3d.node.identity import founding
@@ -116,7 +116,8 @@ class Keeper:
         first = self._with_disks(empty, [data])
         (disk,) = first.disks
         first = replace(first, mirrors=(disk,))
-        write_aside(data / finding.LIST_NAME, finding.packed(Record(FORMAT, disk, first)))
+        path = data / finding.LIST_NAME
+        write_if_mounted(path, finding.packed(Record(FORMAT, disk, first)), data / IDENTITY_NAME)
         self._new.clear()
         return first
 
@@ -131,6 +132,11 @@ class Keeper:
         with self._lock:
             if self.listed is not None:
                 self._commit(self.listed)
+
+    def drop_failed(self) -> None:
+        """Call this before mirrors are given up in favour of one, which may have failed unnoticed. Raises OSError."""
+        if len(self.current) > 1:
+            self.renew()
 
     @property
     def places(self) -> list[Place]:
@@ -205,7 +211,6 @@ class Keeper:
 
     def _first_list(self) -> MirrorList:
         data = self.config.data
-        require_mounted(data, IDENTITY_NAME)
         first = self._begin_history(
             MirrorList(_new_id(), 1, finding.node_in(data), str(data), {}, (), 0, is_marked=True)
         )
@@ -229,11 +234,18 @@ class Keeper:
             if added:
                 self._keep([*self.current, *self._on_each(added, partial(files.write_new, contents=self._contents()))])
 
-    def keep_only(self, path: Path) -> None:
-        """Give up the other mirrors, before journal, rows or identity are changed in this one. Raises OSError."""
+    def keep_only(self, path: Path) -> bool:
+        """Give up the other mirrors, before journal, rows or identity are changed in this one. Raises OSError.
+
+        False: its own disk has failed, so the others stay.
+        """
         with self._lock:
-            if self.listed is not None:
-                self._keep([path if path in self.current else self.current[0]])
+            if self.listed is None:
+                return True
+            self.drop_failed()
+            if path in self.current:
+                self._keep([path])
+            return path in self.current
 
     def give_up(self, paths: Sequence[Path], why: Message) -> None:
         """Take these mirrors out of the list. Raises OSError, also if no other one is left."""
@@ -313,10 +325,14 @@ class Keeper:
         ids = {Path(path): disk for disk, path in disks.items() if only is None or disk in only}
 
         def write(place: Path) -> None:
-            if ids[place] not in self._new:
+            path, data = place / finding.LIST_NAME, finding.packed(Record(FORMAT, ids[place], committed, proposed))
+            if ids[place] in self._new:
+                self._places.take(place)
+                write_aside(path, data)
+            else:
                 _require_disk(place, ids[place])
-            self._places.take(place)
-            write_aside(place / finding.LIST_NAME, finding.packed(Record(FORMAT, ids[place], committed, proposed)))
+                self._places.take(place)
+                write_if_mounted(path, data, path)
 
         self._places.want(map(Path, disks.values()))
         doubted = [place for place in ids if place in self.troubles]
@@ -355,8 +371,7 @@ class Keeper:
         assert name in files.NAMES, f"{name} would be missing in the next mirror"
         with self._changing([name]):
             if self.listed is None:
-                require_mounted(self.config.data, IDENTITY_NAME)
-                write_aside(self.config.data / name, data)
+                write_if_mounted(self.config.data / name, data, self.config.data / IDENTITY_NAME)
             else:
                 self._write({name: data})
             self._is_announced |= name == NODE_FILE

@@ -95,13 +95,25 @@ class Metadata:
         """Give up all mirrors but the one that is read, and return the configuration with that one. Raises OSError."""
         if self._is_open:
             self._read_last = self._read_now()
+            self.keeper.drop_failed()
             self.mirrors.keep_only(self.mirrors.places[0], NOT_WANTED)
+        while not self._keep_read_last():
+            self._read_last = self.keeper.current[0]
+        return self.config
+
+    def keep_damaged(self) -> NodeConfig | None:
+        """After `close`: give up all mirrors but the one whose registry was found damaged. Raises OSError.
+
+        None: its disk has failed, and nothing is known against the registries of the others.
+        """
+        return self.config if self._keep_read_last() else None
+
+    def _keep_read_last(self) -> bool:
         try:
-            self.keeper.keep_only(self._read_last)
+            return self.keeper.keep_only(self._read_last)
         finally:
             if not self._is_open:
                 self.keeper.unlock()
-        return self.config
 
     def _read_now(self) -> Path:
         return self.mirrors.places[0].journal.parent

@@ -30,7 +30,7 @@ from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.starting import Start, has_begun
 from mys3d.node.ownership import format_marks, objections, stamps
-from mys3d.node.ownership.probing import probe
+from mys3d.node.ownership.probing import Directory, probe
 from mys3d.node.ownership.stamps import History, Stamp
 from mys3d.node.ownership.survey import has_outer_registry
 from mys3d.node.world import MachineClock
@@ -241,9 +241,7 @@ class Stamper:
     def _stamp(self, path: Path, *, is_stopped: bool) -> None:
         if not self._has_run:
             return
-        directory = probe(path)
-        if directory is None or self._taken.get(path, directory.file_id) != directory.file_id:
-            raise FileNotFoundError(f"{path} no longer holds the files of this node")
+        directory = self._probe_own(path)
         real, lineage = directory.real, self.history.lineage
         mount, inode = str(devices.mount_of(real)), stamps.inode_of(path)
         stamp = Stamp(stamps.FORMAT, self._node, lineage, str(real), mount, inode, is_stopped)
@@ -251,8 +249,14 @@ class Stamper:
             format_marks.mark(directory, has_mirrors=self._keeper.listed is not None)
             self._marked.add(directory.file_id)
         if stamp != directory.stamp:
-            write_aside(path / STAMP_FILE, finding.packed(stamp))
+            write_aside(path / STAMP_FILE, finding.packed(stamp), lambda *_: self._probe_own(path))  # it may have gone
         self._stamped.update((str(path), str(real)))
+
+    def _probe_own(self, path: Path) -> Directory:
+        directory = probe(path)
+        if directory is None or self._taken.get(path, directory.file_id) != directory.file_id:
+            raise FileNotFoundError(f"{path} no longer holds the files of this node")
+        return directory
 
     def _write_note(self) -> None:
         """Only a run that serves writes it, so a start that fails does not use up the warning of a rollback."""

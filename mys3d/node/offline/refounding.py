@@ -261,6 +261,7 @@ def finish(config: NodeConfig, identity: Identity) -> None:
     (data / founding.BEGUN_NAME).unlink(missing_ok=True)
     (data / rejoining.REMOVED_NAME).unlink(missing_ok=True)
     disk = FileDisk(data / founding.JOURNAL_NAME, identity.cluster_id, base=(written.index, written.term))
+    disk.directory.mkdir(mode=0o700, exist_ok=True)
     disk.load()
     disk.close()
     GenerationFiles(config.registry_path).switch(written.generation)

@@ -44,6 +44,7 @@ async def test_one_journal_is_put_aside_and_a_new_one_is_loaded(two):
         await two.set.add(two.c)
     two.set.keep_only(two.b, verbatim("the node begins another journal"))
     shutil.rmtree(two.b.journal)
+    two.b.journal.mkdir()
     assert two.listed == (two.b,) and len(two.set.journal().load().entries) == 1
 
 

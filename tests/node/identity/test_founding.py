@@ -63,7 +63,7 @@ def test_a_directory_that_cannot_be_made_is_named(config_of: Build, tmp_path: Pa
 def test_a_generated_root_key_is_kept_private_and_used_again(config_of: Build) -> None:
     config = config_of(access_key=None, secret_key=None)
     identity = founding.open_identity(config, MachineEntropy(), MachineClock())
-    first, second = (first_start_of(config, identity, LocalDisks()) for _ in range(2))
+    first, second = (first_start_of(config, identity, LocalDisks(), Folder(config.data)) for _ in range(2))
     assert (first.access_key, first.secret) == (second.access_key, second.secret)
     path = config.data / "credentials"
     kept = read_credentials(path)
@@ -77,13 +77,13 @@ def test_a_credentials_file_of_another_kind_stops_the_start(config_of: Build) ->
     identity = founding.open_identity(config, MachineEntropy(), MachineClock())
     (config.data / "credentials").write_text("not an ini file")
     with pytest.raises(Unavailable, match="credentials"):
-        first_start_of(config, identity, LocalDisks())
+        first_start_of(config, identity, LocalDisks(), Folder(config.data))
 
 
 def test_a_configured_root_key_is_not_written_down(config_of: Build) -> None:
     config = config_of()
     identity = founding.open_identity(config, MachineEntropy(), MachineClock())
-    assert first_start_of(config, identity, LocalDisks()).access_key == "ROOTKEY"
+    assert first_start_of(config, identity, LocalDisks(), Folder(config.data)).access_key == "ROOTKEY"
     assert not (config.data / "credentials").exists()
 
 

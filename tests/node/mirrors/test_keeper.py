@@ -6,6 +6,7 @@ import math
 import shutil
 import threading
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -14,7 +15,7 @@ import pytest
 from mys3d import limits
 from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.errors import Unproven
-from mys3d.filesystem.durable import write_aside
+from mys3d.filesystem.durable import write_aside, write_if_mounted
 from mys3d.node.identity import founding, rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
@@ -165,13 +166,13 @@ def test_no_write_continues_without_a_mirror_that_a_failed_change_may_have_liste
     keeper = box.with_lists(1)
     before, added = tuple(keeper.places), keeper.place_of(box.places[2])
 
-    def write(path: Path, data: bytes) -> None:
+    def write(path: Path, data: bytes, proof: Path) -> None:
         if path == box.places[0] / finding.LIST_NAME and b'"proposed":null' in data:
             raise OSError(errno.EMFILE, "Too many open files")
-        write_aside(path, data)
+        write_if_mounted(path, data, proof)
 
     with monkeypatch.context() as patched, pytest.raises(OSError, match="Too many"):
-        patched.setattr("mys3d.node.mirrors.keeper.write_aside", write)
+        patched.setattr("mys3d.node.mirrors.keeper.write_if_mounted", write)
         keeper.record((*before, added), {})
     assert box.places[2] in box.current()
     with pytest.raises(OSError, match="Too many"):
@@ -283,10 +284,13 @@ def test_a_disk_that_returns_after_it_was_unlisted_proves_no_stale_mirror(make_b
     keeper.unlist(box.places[0], "no list")
     assert keeper.disks == box.places, "a current mirror stays"
     box.unplug(3)
+
+    def crashing(write, *args) -> None:
+        return write(*args) if next(counter) < writes_count else 1 / 0
+
     with monkeypatch.context() as patched, suppress(ZeroDivisionError):
-        patched.setattr(
-            keeper_module, "write_aside", lambda *args: write_aside(*args) if next(counter) < writes_count else 1 / 0
-        )
+        for name, write in (("write_aside", write_aside), ("write_if_mounted", write_if_mounted)):
+            patched.setattr(keeper_module, name, partial(crashing, write))
         keeper.unlist(box.places[2], "no list")
     box.plug(3)
     assert box.keeper().current == tuple(box.places[:2])

@@ -66,7 +66,7 @@ async def test_a_node_starts_on_a_full_disk_and_records_its_run_once_there_is_ro
 
     await machine.write("d1 d2", is_new=True)
     with monkeypatch.context() as patch:
-        patch.setattr(keeper, "write_aside", full)
+        patch.setattr(keeper, "write_if_mounted", full)
         async with machine.server("d1 d2") as run:
             assert run.metadata.stamper.history.lineage.runs_count == 1
             patch.undo()

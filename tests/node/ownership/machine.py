@@ -84,11 +84,15 @@ class Run:
         await self.blobs.disks.finish_removal(str(disk / "blobs"))
 
     def _fill(self, place: Path) -> None:
-        if not (place / LOG).exists():
+        first = self.metadata.config.data
+        if not (place / LOG).exists() and place == first:
             (place / founding.BEGUN_NAME).unlink(missing_ok=True)
             rebirth.life_of(place, self.metadata.identity)
+        elif not (place / LOG).exists():
+            shutil.copytree(first / founding.JOURNAL_NAME, place / founding.JOURNAL_NAME, dirs_exist_ok=True)
         (place / LOG).write_text(" ".join(self.writes))
-        rebirth.remember_log(place)
+        if place in self.metadata.keeper.current:
+            rebirth.remember_log(place)
         registry = self.metadata.keeper.place_of(place).registry
         registry.mkdir(parents=True, exist_ok=True)
         (registry / "GENERATION").touch()
