@@ -55,10 +55,10 @@ def read_all(place: Path) -> Contents:
 
 
 def digests_of(contents: Contents) -> dict[str, str]:
-    """Of identity and keys. Operators may edit the other files."""
+    """Of identity, keys and roster. Operators may edit the other files."""
     # Marking the identity must not make it look rotten.
     contents = _with_identity_format(contents, {new: old for old, new in IDENTITY_MARK.items()})
-    guarded = [name for name in (*_KEYS, IDENTITY_NAME) if name in contents]
+    guarded = [name for name in (*_KEYS, founding.ROSTER_NAME, IDENTITY_NAME) if name in contents]
     return {name: digest_of(contents[name] or b"").hex() for name in guarded}
 
 

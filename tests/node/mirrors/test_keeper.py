@@ -218,6 +218,17 @@ def test_a_rotten_key_is_replaced_by_the_good_one(make_box, rotten, was_rotated)
     assert [(place / "cluster.key").read_bytes() for place in box.places] == [good, good]
 
 
+@pytest.mark.parametrize("rotten", [0, 1])
+def test_a_roster_in_which_a_digit_has_rotted_is_replaced_by_the_good_one(make_box, rotten) -> None:
+    """It can still be read, and would make a sound disk look like a wrong one."""
+    box = make_box(2)
+    good = b'{"format": 1, "directories": {"/d2/blobs": "%s"}}' % (b"50" * 16)
+    box.with_lists(1).write(founding.ROSTER_NAME, good)
+    (box.places[rotten] / founding.ROSTER_NAME).write_bytes(good.replace(b"50", b"70", 1))
+    box.keeper()
+    assert [(place / founding.ROSTER_NAME).read_bytes() for place in box.places] == [good, good]
+
+
 def test_a_full_system_disk_does_not_make_the_loss_of_a_disk_fatal(make_box, monkeypatch) -> None:
     box = make_box(2)
     box.with_lists(1)
