@@ -47,6 +47,17 @@ def test_a_node_that_has_run_is_not_started_again(config_of):
     assert not attempts.may_repeat(DEAD)
 
 
+@pytest.mark.parametrize(("error", "is_repeated"), [(Unavailable("a file is missing"), True), (KeyError(), False)])
+def test_a_missing_file_repeats_a_start_only_if_a_mirror_has_gone(make_box, error, is_repeated):
+    box = make_box(2)
+    box.with_lists(1)
+    attempts = StartAttempts(box.config)
+    attempts.choose()
+    assert not attempts.may_repeat(error)
+    box.unplug(1)
+    assert attempts.may_repeat(error) == is_repeated
+
+
 def test_an_accepted_loss_is_not_applied_to_fewer_disks(config_of):
     assert not StartAttempts(replace(config_of("one"), accepted_loss=7)).may_repeat(DEAD)
 

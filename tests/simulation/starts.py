@@ -13,6 +13,7 @@ from random import Random
 import trio
 from trio.testing import MockClock
 
+from mys3d.node.identity import rebirth
 from tests.simulation.archive import attempt
 from tests.simulation.disk_operator import DiskOperator
 from tests.simulation.drives import Failure
@@ -46,7 +47,7 @@ class FailingStart(MachineWorld):
     async def _tell_the_story(self) -> None:
         await self._found()
         self.storm = Storm(self)
-        (machine,) = self.machines()
+        machine = self.machines()[0]
         await until(lambda: machine.services is not None and len(machine.mirrors()) > 1, 30.0)
         assert not await self.archive.put(machine)
         name = machine.node.files.current[self._mirror].parts[3]
@@ -58,6 +59,9 @@ class FailingStart(MachineWorld):
         await trio.sleep(SETTLE_SECONDS)
         (key,) = self.archive.kept
         assert not await attempt(machine, self.archive.reading(key))
+        for place in machine.node.files.places:
+            if rebirth.quarantined(place.registry):
+                self.problems.append(f"the sound registry in {place.registry} was put aside")
         for stray in machine.strays():
             self.problems.append(f"the mount point {stray} got {list(machine.disk.top.entries[stray].entries)}")
 

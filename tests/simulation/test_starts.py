@@ -36,5 +36,5 @@ def test_the_preferred_mirror_may_fail_at_each_step(name: str) -> None:
     expect_start(*MOMENTS[name])
 
 
-def test_no_sound_registry_is_put_aside_because_another_disk_has_died() -> None:
-    expect_start(Failure.DEAD, within("_load_existing"), mirror=1)
+def test_the_second_mirror_may_fail_too() -> None:
+    expect_start(UNPLUGGED, within("write_all", "_content"), mirror=1)

@@ -3,6 +3,7 @@
 Invariant: nothing is written, and a disk that fails or hangs counts as missing.
 """
 
+import errno
 import os
 from collections.abc import Sequence
 from contextlib import suppress
@@ -126,7 +127,7 @@ def probe(path: Path) -> Directory | None:
     is_inner = path.name == finding.FOLDER and not blobs_id and _is_inner_mirror(path, record)
     stamped = path.parent if is_inner else path
     stamp = stamps.read_stamp(stamped)
-    return Directory(
+    directory = Directory(
         path=path,
         real=path.resolve(),
         file_id=(status.st_dev, status.st_ino),
@@ -142,6 +143,9 @@ def probe(path: Path) -> Directory | None:
         roster=_roster_in(path) if node else {},
         registry=_registry_in(path) if node else None,
     )
+    if not os.path.samestat(status, os.stat(path)):  # half of its files would count as missing
+        raise FileNotFoundError(errno.ENOENT, "its disk was unmounted while it was read", str(path))
+    return directory
 
 
 def _is_inner_mirror(path: Path, record: Record | None) -> bool:

@@ -7,12 +7,13 @@ import pytest
 
 from mys3d.consensus import segments
 from mys3d.consensus.disk import Work
+from mys3d.consensus.mirrors import alignment
 from mys3d.consensus.mirrors.mirror_set import MirrorDamaged, MirrorSet
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
 from mys3d.errors import Unavailable
 from mys3d.registry.queries import applied
-from tests.consensus.mirrored import CLUSTER, VOTER, entry, rows_at, rows_of, work
+from tests.consensus.mirrored import CLUSTER, VOTER, Refusing, entry, rows_at, rows_of, work
 from tests.consensus.test_store import manifest_of, starts
 from tests.unreadable import fail_lookups
 
@@ -176,6 +177,26 @@ async def test_when_all_journals_are_missing_the_most_advanced_rows_are_kept(sto
     found = MirrorSet(stopped.listed, CLUSTER, stopped.record)
     assert found.places == (stopped.b,)
     found.close()
+
+
+@pytest.mark.parametrize("position", [0, 1])
+@pytest.mark.parametrize("loads_count", [1, 2], ids=["when the mirrors are opened", "when Raft loads the journal"])
+async def test_rows_that_fail_while_journals_are_loaded_cost_only_their_mirror(
+    stopped, monkeypatch, position, loads_count
+):
+    failing, sound = stopped.listed[position], stopped.listed[1 - position]
+    load_all, loads = alignment._load_all, []
+
+    def load_and_fail(mirrors, cluster_id):
+        loads.append(None)
+        if len(loads) == loads_count:
+            Refusing(mirrors.current[position].store, "IO error: Input/output error", "get")
+        return load_all(mirrors, cluster_id)
+
+    monkeypatch.setattr(alignment, "_load_all", load_and_fail)
+    stopped.start().append()
+    assert "Input/output error" in stopped.lost[failing]
+    stopped.assert_whole(sound)
 
 
 def flush_twice(machine, floor):

@@ -161,6 +161,14 @@ def test_no_write_continues_on_a_mirror_that_has_left_the_list(make_box) -> None
     assert box.current() == [box.places[0]]
 
 
+def test_no_mirror_is_given_up_for_one_whose_disk_has_gone(make_box) -> None:
+    box = make_box(3)
+    keeper = box.with_lists(2)
+    box.unplug(1)
+    assert not keeper.keep_only(box.places[0])
+    assert box.current() == box.places[1:]
+
+
 def test_no_write_continues_without_a_mirror_that_a_failed_change_may_have_listed(make_box, monkeypatch) -> None:
     box = make_box(3)
     keeper = box.with_lists(1)

@@ -36,6 +36,18 @@ def test_after_a_change_of_identity_the_other_mirrors_do_not_start(make_box) -> 
         choose(box.config)
 
 
+def test_no_registry_is_put_aside_in_place_of_a_damaged_one_whose_disk_has_gone(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    metadata = Metadata(choose(box.config))
+    metadata.keeper.open()
+    (box.places[1] / "registry").mkdir()
+    box.unplug(1)
+    running._renew_registry("it cannot be read", metadata)
+    assert box.current() == box.places[1:]
+    assert rebirth.quarantined(box.places[1] / "registry") == []
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("part", ["journal", "registry", "tls"])
 async def test_a_single_node_heals_the_loss_of_a_part_of_its_data_directory(make_box, part) -> None:
