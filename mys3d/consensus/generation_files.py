@@ -44,7 +44,7 @@ class GenerationFiles(msgspec.Struct, frozen=True):
         """Return the name of the current generation, adopted or new, and remove leftovers.
 
         Raises StoreDamaged. The directory itself may be missing: then its store was lost, or never created.
-        Unless it `may_create` one, that raises OSError.
+        Without `may_create` that raises OSError.
         """
         if may_create:
             self.path.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -130,7 +130,7 @@ async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None, ho
             try:
                 end = await _lived(stop, on_ready, attempts, host)
             except (OSError, Unavailable, ExceptionGroup) as error:
-                if attempts.is_over or not await trio.to_thread.run_sync(attempts.may_repeat, error):
+                if attempts.is_over or stop.is_set() or not await trio.to_thread.run_sync(attempts.may_repeat, error):
                     raise
                 end = partial(begin_again, "a disk failed")
             if end is None:

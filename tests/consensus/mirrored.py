@@ -82,9 +82,10 @@ class Machine:
         self.lost.update({place: str(why) for place, why in lost.items()})
 
     def start(self):
+        if len(self.listed) == 1:  # as a node does
+            self.listed[0].journal.mkdir(exist_ok=True)
+            self.listed[0].registry.mkdir(exist_ok=True)
         self.set = MirrorSet(self.listed, CLUSTER, lambda places, lost: self.record(places, lost))
-        if self.listed == (self.a,) and self.last == 1:  # a first start
-            self.a.journal.mkdir(exist_ok=True)
         self.store, self.disk = self.set.store, self.set.journal()
         self.loaded = self.disk.load()
         self.last = self.loaded.entries[-1][1]

@@ -4,12 +4,15 @@ import errno
 from dataclasses import replace
 
 import pytest
+import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.node import running
+from mys3d.node import life, running
+from mys3d.node.mirrors import metadata
 from mys3d.node.start_attempts import StartAttempts
 from mys3d.peers import identity as identities
+from tests.node.box import until
 
 DEAD = OSError(errno.EIO, "Input/output error")
 
@@ -74,3 +77,44 @@ def test_no_cluster_is_founded_in_the_mount_point_of_a_disk_that_has_just_failed
     with pytest.raises(OSError, match="Input/output"):
         running._prepare(config)
     assert not exists(config.data)
+
+
+@pytest.mark.parametrize(
+    ("module", "step"),
+    [(running, "Metadata"), (metadata, "MirrorSet"), (running, "_blobs_of"), (running, "_wired"), (running, "Node")],
+)
+async def test_the_only_disk_of_a_node_leaves_an_empty_mount_point(make_box, monkeypatch, module, step):
+    box, original = make_box(1), getattr(module, step)
+    async with box.running():
+        await box.put("kept", b"1")
+
+    def unplugging(*given):
+        box.unplug(1)
+        return original(*given)
+
+    refusal = pytest.RaisesExc((OSError, Unavailable))
+    with monkeypatch.context() as patched, pytest.RaisesGroup(refusal, flatten_subgroups=True, allow_unwrapped=True):
+        patched.setattr(module, step, unplugging)
+        await running._live(box.config, trio.Event(), None)
+    assert list(box.disks[0].iterdir()) == []
+    box.plug(1)
+    async with box.running():
+        assert await box.get("kept") == b"1"
+
+
+async def test_a_disk_error_of_a_node_that_is_stopped_before_it_is_ready_is_reported(make_box, monkeypatch):
+    box, stop = make_box(2), trio.Event()
+    async with box.running():
+        await until(lambda: box.current() == box.places)
+
+    async def stopping(*_):
+        stop.set()
+        await trio.sleep_forever()
+
+    async def failing(_):
+        raise OSError(errno.EIO, "Input/output error")
+
+    monkeypatch.setattr(life, "become_ready", stopping)
+    monkeypatch.setattr(life.Node, "_write_logs", failing)
+    with pytest.RaisesGroup(OSError, flatten_subgroups=True):
+        await running._live(box.config, stop, None)

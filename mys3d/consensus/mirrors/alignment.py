@@ -41,7 +41,7 @@ def open_mirrors(mirrors: MirrorList, cluster_id: bytes) -> bool:
     Raises MirrorDamaged, Unavailable, OSError.
     """
     if len(mirrors.current) == 1:
-        _open_only(cluster_id, mirrors.current[0])
+        _open_only(cluster_id, mirrors.current[0], may_create=False)
         return False
     ends, unopened = mirrors.each(mirrors.current, partial(_open_existing, cluster_id), limits.mirror_open_seconds)
     _raise_unless_faults(unopened)
@@ -78,9 +78,9 @@ class _Missing(FileNotFoundError):
     """There is no journal, or no store: opening it would create one."""
 
 
-def _open_only(cluster_id: bytes, mirror: Mirror) -> None:
+def _open_only(cluster_id: bytes, mirror: Mirror, *, may_create: bool = True) -> None:
     try:
-        mirror.open_store(FileDisk(mirror.place.journal, cluster_id))
+        mirror.open_store(FileDisk(mirror.place.journal, cluster_id), may_create=may_create)
     except StoreDamaged as error:
         raise _of_place(error, mirror.place) from error
 

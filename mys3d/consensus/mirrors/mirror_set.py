@@ -48,6 +48,7 @@ class MirrorSet:
     ) -> None:
         """Open the stores and align the journals. Every place has every acknowledged write; the first is preferred.
 
+        The directories of a single place must exist.
         Blocking. Raises MirrorDamaged, Unavailable, OSError, and what `record` raises.
         """
         self._mirrors: Final = MirrorList(places, record, spindles)

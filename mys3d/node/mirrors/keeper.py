@@ -27,7 +27,7 @@ from mys3d.disks.local import THIS_HOST, Host, LocalDisks
 from mys3d.disks.states import Event
 from mys3d.disks.status import Outages
 from mys3d.errors import Unavailable, own_message_of
-from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside, write_if_mounted
+from mys3d.filesystem.durable import exists, require_mounted, sync_folder, write_aside, write_if_mounted
 from mys3d.filesystem.own_files import own_in
 from mys3d.messages import Message
 from mys3d.node.identity import founding
@@ -117,7 +117,8 @@ class Keeper:
         (disk,) = first.disks
         first = replace(first, mirrors=(disk,))
         path = data / finding.LIST_NAME
-        write_if_mounted(path, finding.packed(Record(FORMAT, disk, first)), data / IDENTITY_NAME)
+        proof = path if exists(path) else data / IDENTITY_NAME  # a node that rejoins may have lost its identity
+        write_if_mounted(path, finding.packed(Record(FORMAT, disk, first)), proof)
         self._new.clear()
         return first
 
@@ -361,11 +362,22 @@ class Keeper:
     # --- durable.Files
 
     def read(self, name: str) -> bytes:
-        *first, last = self.current
-        for place in first:
-            with suppress(OSError):  # the next mirror has the same
-                return (place / name).read_bytes()
-        return (last / name).read_bytes()
+        """From any mirror. Raises FileNotFoundError only if a mounted one lacks the file."""
+        errors: list[OSError] = []
+        for place in self.current:
+            try:
+                return self._read_mounted(place, name)
+            except OSError as error:  # the next mirror has the same
+                errors.append(error)
+        raise max(errors, key=lambda error: isinstance(error, FileNotFoundError))
+
+    def _read_mounted(self, place: Path, name: str) -> bytes:
+        try:
+            return (place / name).read_bytes()
+        except FileNotFoundError as error:
+            if exists(place / (IDENTITY_NAME if self.listed is None else finding.LIST_NAME)):
+                raise
+            raise OSError(errno.ENODEV, "the node's files are gone: is its disk mounted?", str(place)) from error
 
     def write(self, name: str, data: bytes) -> None:
         assert name in files.NAMES, f"{name} would be missing in the next mirror"

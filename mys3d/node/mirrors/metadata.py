@@ -20,7 +20,7 @@ from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
 from mys3d.consensus.mirrors.mirror_set import MirrorDamaged, MirrorSet
 from mys3d.disks.local import THIS_HOST, Host
-from mys3d.filesystem.durable import Folder
+from mys3d.filesystem.durable import Folder, exists, require_mounted
 from mys3d.messages import Message
 from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirror_lists import finding
@@ -70,6 +70,8 @@ class Metadata:
         self.keeper.open()
         self.stamper.begin(is_rolled_back=self.is_old_state and not self._start.survey.is_copy)
         identity = identities.load(self.config.data)
+        if len(self.keeper.current) == 1:
+            _make_registry(self.config)
         try:
             self.mirrors = MirrorSet(self.keeper.places, identity.cluster_id, self.keeper.record, self.keeper.spindles)
         except MirrorDamaged as damage:
@@ -124,6 +126,13 @@ def _refuse_damaged_files(start: Start) -> None:
     if start.found is not None and len(start.found.usable) > len(start.mirrors):
         identities.load(start.config.data)
         Roster(Folder(start.config.data))
+
+
+def _make_registry(config: NodeConfig) -> None:
+    """A first start has none, and a lost one is created again, but not in an empty mount point. Raises OSError."""
+    if not exists(config.registry_path):
+        require_mounted(config.data, identities.NAME)
+        config.registry_path.mkdir(mode=0o700, parents=True, exist_ok=True)
 
 
 def _mark(start: Start) -> None:

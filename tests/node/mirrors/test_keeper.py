@@ -161,6 +161,18 @@ def test_no_write_continues_on_a_mirror_that_has_left_the_list(make_box) -> None
     assert box.current() == [box.places[0]]
 
 
+def test_a_file_is_missing_only_if_a_mounted_mirror_lacks_it(make_box) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    (box.places[1] / "credentials").mkdir()  # reading it fails
+    with pytest.raises(FileNotFoundError):
+        keeper.read("credentials")
+    box.unplug(1, 2)
+    with pytest.raises(OSError, match="is its disk mounted") as raised:
+        keeper.read("credentials")
+    assert not isinstance(raised.value, FileNotFoundError)
+
+
 def test_no_mirror_is_given_up_for_one_whose_disk_has_gone(make_box) -> None:
     box = make_box(3)
     keeper = box.with_lists(2)

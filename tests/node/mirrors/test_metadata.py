@@ -36,6 +36,17 @@ def test_after_a_change_of_identity_the_other_mirrors_do_not_start(make_box) -> 
         choose(box.config)
 
 
+def test_a_rejoin_is_finished_on_the_last_disk_although_its_identity_is_lost(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    box.unplug(2, 3)
+    box.lose_note()
+    (box.places[0] / identities.NAME).unlink()
+    identities.create_cluster(rejoining.prepare(box.places[0]), MachineEntropy(), MachineClock().now(), "h:1")
+    running._prepare(box.config)
+    assert identities.exists(box.places[0])
+
+
 def test_no_registry_is_put_aside_in_place_of_a_damaged_one_whose_disk_has_gone(make_box) -> None:
     box = make_box(2)
     box.with_lists(1)

@@ -125,6 +125,7 @@ def test_only_a_log_that_continues_the_rows_is_replayed(config_of: Callable[...,
     identity = identities.create_cluster(config.data, MachineEntropy(), MachineClock().now(), "h:1")
     log = [(NO_OP, index, 1) for index in (2, 3, 4)]
     with closing(FileDisk(config.data / "journal", identity.cluster_id)) as disk:
+        disk.directory.mkdir()
         disk.load()
         disk.write(Work(b"".join(map(segments.pack_entry, log)), (2, None), log[-1]))
     entries.put_applied(rows, 3, term)
