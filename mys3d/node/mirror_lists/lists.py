@@ -34,7 +34,7 @@ class MirrorList(msgspec.Struct, frozen=True):
     copies_count: int = 1  # of each blob on this node: the registry may lag when the node starts
     uses_home: bool = True  # False: an operator has removed the disk of the data directory
     forks: tuple[tuple[str, int], ...] = ()  # earlier histories, each with the last number that this one continues
-    digests: dict[str, str] = {}  # of the files with identity and keys: they tell a rotten copy from a good one
+    digests: dict[str, str] = {}  # of identity, keys and roster: they tell a rotten copy from a good one
     ssd_mirrors: tuple[str, ...] = ()  # paths on SSDs that may have all mirrors: a confirmed plan has said so
     is_marked: bool = False  # made by 0.14 or later, so all its disks got it in `FORMAT`
 

@@ -73,11 +73,16 @@ def best_of(copies: Sequence[Contents], digests: Mapping[str, str]) -> Contents:
     A missing roster is taken from another one too: without it, the disks that were added would be forgotten.
     """
     best = dict(copies[0])
-    rosters = (contents[founding.ROSTER_NAME] for contents in copies)
-    best[founding.ROSTER_NAME] = next((roster for roster in rosters if roster is not None), None)
     for contents in reversed(copies):
         best |= {name: contents[name] for name, found in digests_of(contents).items() if found == digests.get(name)}
+    rosters = (contents[founding.ROSTER_NAME] for contents in (best, *copies))
+    best[founding.ROSTER_NAME] = next((roster for roster in rosters if roster is not None), None)
     return best
+
+
+def is_expected(name: str, digests: Mapping[str, str]) -> bool:
+    """True if these digests prove that there is such a file."""
+    return name in digests and digests[name] != digests_of({name: None})[name]
 
 
 def write_all(place: Path, contents: Contents) -> None:

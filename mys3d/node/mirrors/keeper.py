@@ -362,14 +362,18 @@ class Keeper:
     # --- durable.Files
 
     def read(self, name: str) -> bytes:
-        """From any mirror. Raises FileNotFoundError only if a mounted one lacks the file."""
+        """From any mirror. Raises FileNotFoundError only if a mounted one lacks the file.
+
+        If the list knows the file, a mirror that cannot be read may still have it, and its error is raised instead.
+        """
         errors: list[OSError] = []
         for place in self.current:
             try:
                 return self._read_mounted(place, name)
             except OSError as error:  # the next mirror has the same
                 errors.append(error)
-        raise max(errors, key=lambda error: isinstance(error, FileNotFoundError))
+        is_expected = self.listed is not None and files.is_expected(name, self.listed.digests)
+        raise max(errors, key=lambda error: isinstance(error, FileNotFoundError) != is_expected)
 
     def _read_mounted(self, place: Path, name: str) -> bytes:
         try:
@@ -409,7 +413,11 @@ class Keeper:
         copies = [result for result in results if not isinstance(result, OSError)]
         if not copies:
             raise next(result for result in results if isinstance(result, OSError))
-        return files.best_of(copies, self.listed.digests)
+        best = files.best_of(copies, self.listed.digests)
+        wanted = files.digests_of(best).items()
+        if names := sorted({name for each in copies for name, _ in wanted - files.digests_of(each).items()}):
+            log.warning("files differ between the mirrors of the metadata, and the sound copies are used", files=names)
+        return best
 
     def _write(self, contents: files.Contents) -> None:
         """If no mirror takes them, all stay in the list: the disks may be full."""

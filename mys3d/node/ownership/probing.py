@@ -27,6 +27,8 @@ from mys3d.node.ownership.stamps import History, Stamp
 
 REGISTRY_FILES: Final = ("GENERATION", "CURRENT")  # what names the rows, and what did before there were generations
 
+_PROBES_MAX: Final = 2  # a disk that is mounted or unmounted during a probe would seem to lack half of its files
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Directory:
@@ -117,6 +119,23 @@ def await_spin_up(paths: Sequence[Path]) -> None:
 
 def probe(path: Path) -> Directory | None:
     """None: it holds nothing of a node. Raises OSError."""
+    for _ in range(_PROBES_MAX):
+        directory = _probe_once(path)
+        if directory is None or directory.file_id == _file_id(path):
+            return directory
+    raise OSError(errno.ESTALE, "it keeps being replaced while it is read", str(path))
+
+
+def _file_id(path: Path) -> tuple[int, int] | None:
+    """None: there is no such directory any more."""
+    try:
+        status = os.stat(path)
+    except FileNotFoundError:
+        return None
+    return status.st_dev, status.st_ino
+
+
+def _probe_once(path: Path) -> Directory | None:
     if not is_directory(path):
         return None
     status = os.stat(path)
@@ -127,7 +146,7 @@ def probe(path: Path) -> Directory | None:
     is_inner = path.name == finding.FOLDER and not blobs_id and _is_inner_mirror(path, record)
     stamped = path.parent if is_inner else path
     stamp = stamps.read_stamp(stamped)
-    directory = Directory(
+    return Directory(
         path=path,
         real=path.resolve(),
         file_id=(status.st_dev, status.st_ino),
@@ -143,9 +162,6 @@ def probe(path: Path) -> Directory | None:
         roster=_roster_in(path) if node else {},
         registry=_registry_in(path) if node else None,
     )
-    if not os.path.samestat(status, os.stat(path)):  # half of its files would count as missing
-        raise FileNotFoundError(errno.ENOENT, "its disk was unmounted while it was read", str(path))
-    return directory
 
 
 def _is_inner_mirror(path: Path, record: Record | None) -> bool:

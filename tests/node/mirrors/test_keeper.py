@@ -11,6 +11,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+import structlog
 
 from mys3d import limits
 from mys3d.consensus.mirrors.mirror_list import NOT_WANTED
@@ -173,6 +174,25 @@ def test_a_file_is_missing_only_if_a_mounted_mirror_lacks_it(make_box) -> None:
     assert not isinstance(raised.value, FileNotFoundError)
 
 
+def test_a_roster_is_not_taken_for_missing_while_an_unreadable_mirror_may_have_it(make_box) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    keeper.write(founding.ROSTER_NAME, b"{}")
+    for place in box.places:
+        (place / founding.ROSTER_NAME).unlink()
+    (box.places[1] / founding.ROSTER_NAME).mkdir()  # reading it fails
+    with pytest.raises(IsADirectoryError):
+        keeper.read(founding.ROSTER_NAME)
+
+
+def test_a_roster_that_is_put_back_into_one_mirror_is_kept(make_box) -> None:
+    box, saved = make_box(2), b'{"format": 1, "directories": {}}'
+    box.with_lists(1)
+    (box.places[0] / founding.ROSTER_NAME).write_bytes(saved)
+    box.keeper()
+    assert [(place / founding.ROSTER_NAME).read_bytes() for place in box.places] == [saved, saved]
+
+
 def test_no_mirror_is_given_up_for_one_whose_disk_has_gone(make_box) -> None:
     box = make_box(3)
     keeper = box.with_lists(2)
@@ -245,7 +265,9 @@ def test_a_roster_in_which_a_digit_has_rotted_is_replaced_by_the_good_one(make_b
     good = b'{"format": 1, "directories": {"/d2/blobs": "%s"}}' % (b"50" * 16)
     box.with_lists(1).write(founding.ROSTER_NAME, good)
     (box.places[rotten] / founding.ROSTER_NAME).write_bytes(good.replace(b"50", b"70", 1))
-    box.keeper()
+    with structlog.testing.capture_logs() as said:
+        box.keeper()
+    assert [line["files"] for line in said] == [[founding.ROSTER_NAME]]
     assert [(place / founding.ROSTER_NAME).read_bytes() for place in box.places] == [good, good]
 
 
