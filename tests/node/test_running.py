@@ -326,8 +326,8 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[GenerationStore]:
     """The stores of a node, in the order in which it opens them."""
     stores: list[GenerationStore] = []
 
-    def remembered(path: Path, journal: FileDisk | None) -> GenerationStore:
-        stores.append(GenerationStore(path, journal=journal))
+    def remembered(path: Path, journal: FileDisk | None, may_create: bool) -> GenerationStore:
+        stores.append(GenerationStore(path, journal=journal, may_create=may_create))
         return stores[-1]
 
     monkeypatch.setattr("mys3d.consensus.mirrors.mirror_list.GenerationStore", remembered)
