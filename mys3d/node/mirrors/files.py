@@ -9,6 +9,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+import structlog
+
+from mys3d.blobs.volume import SCARCE
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.config.sources import IDENTITY_MARK, IDENTITY_NAME, LOOPBACK_NAME, NODE_FILE
@@ -45,6 +48,8 @@ NAMES: Final = (
 
 Contents = dict[str, bytes | None]  # None: there is no such file
 
+log = structlog.get_logger("mys3d.node")
+
 
 def read_all(place: Path) -> Contents:
     """Raises OSError."""
@@ -77,6 +82,26 @@ def best_of(copies: Sequence[Contents], digests: Mapping[str, str]) -> Contents:
         best |= {name: contents[name] for name, found in digests_of(contents).items() if found == digests.get(name)}
     rosters = (contents[founding.ROSTER_NAME] for contents in (best, *copies))
     best[founding.ROSTER_NAME] = next((roster for roster in rosters if roster is not None), None)
+    return best
+
+
+def reconciled(found: Mapping[Path, Contents | OSError], digests: Mapping[str, str]) -> Contents:
+    """The files that all mirrors are to have. Raises OSError if only a mirror that was not read may have one."""
+    copies = {place: each for place, each in found.items() if not isinstance(each, OSError)}
+    errors = [each for each in found.values() if isinstance(each, OSError)]
+    if scarce := [error for error in errors if error.errno in SCARCE]:  # no fault of a disk
+        raise scarce[0]
+    if not copies:
+        raise errors[0]
+    best = best_of(list(copies.values()), digests)
+    lost = [name for name, data in best.items() if data is None and is_expected(name, digests)]
+    if lost and errors:
+        raise errors[0]
+    if founding.ROSTER_NAME in lost:
+        log.warning("the list of directories is gone: disks that were added must be named", file=founding.ROSTER_NAME)
+    for place, contents in copies.items():
+        if names := sorted(name for name, _ in digests_of(best).items() - digests_of(contents).items()):
+            log.warning("files of a mirror are replaced by those of another one", path=str(place), files=names)
     return best
 
 

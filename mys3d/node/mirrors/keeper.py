@@ -410,14 +410,7 @@ class Keeper:
         assert self.listed is not None
         self.spindles.wake(self.current)
         results = at_once([partial(files.read_all, place) for place in self.current])
-        copies = [result for result in results if not isinstance(result, OSError)]
-        if not copies:
-            raise next(result for result in results if isinstance(result, OSError))
-        best = files.best_of(copies, self.listed.digests)
-        wanted = files.digests_of(best).items()
-        if names := sorted({name for each in copies for name, _ in wanted - files.digests_of(each).items()}):
-            log.warning("files differ between the mirrors of the metadata, and the sound copies are used", files=names)
-        return best
+        return files.reconciled(dict(zip(self.current, results, strict=True)), self.listed.digests)
 
     def _write(self, contents: files.Contents) -> None:
         """If no mirror takes them, all stay in the list: the disks may be full."""

@@ -185,6 +185,35 @@ def test_a_roster_is_not_taken_for_missing_while_an_unreadable_mirror_may_have_i
         keeper.read(founding.ROSTER_NAME)
 
 
+@pytest.mark.parametrize("number", [errno.EIO, errno.EMFILE])
+def test_the_last_roster_is_not_removed_because_its_mirror_was_not_read_once(make_box, monkeypatch, number) -> None:
+    box, read_all = make_box(2), files.read_all
+    keeper = box.with_lists(1)
+    keeper.write(founding.ROSTER_NAME, b"{}")
+    (box.places[0] / founding.ROSTER_NAME).unlink()
+
+    def failing(place: Path) -> files.Contents:
+        if place == box.places[1]:
+            raise OSError(number, "not now")
+        return read_all(place)
+
+    with monkeypatch.context() as patched, pytest.raises(OSError, match="not now"):
+        patched.setattr(files, "read_all", failing)
+        keeper.copy_files()
+    keeper.copy_files()
+    assert (box.places[0] / founding.ROSTER_NAME).read_bytes() == b"{}"
+
+
+def test_a_roster_that_is_gone_from_all_mirrors_is_reported_once(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1).write(founding.ROSTER_NAME, b"{}")
+    box.unplug(2)
+    (box.places[0] / founding.ROSTER_NAME).unlink()
+    with structlog.testing.capture_logs() as said:
+        box.keeper().copy_files()
+    assert [line["file"] for line in said if "is gone" in line["event"]] == [founding.ROSTER_NAME]
+
+
 def test_a_roster_that_is_put_back_into_one_mirror_is_kept(make_box) -> None:
     box, saved = make_box(2), b'{"format": 1, "directories": {}}'
     box.with_lists(1)
@@ -267,7 +296,7 @@ def test_a_roster_in_which_a_digit_has_rotted_is_replaced_by_the_good_one(make_b
     (box.places[rotten] / founding.ROSTER_NAME).write_bytes(good.replace(b"50", b"70", 1))
     with structlog.testing.capture_logs() as said:
         box.keeper()
-    assert [line["files"] for line in said] == [[founding.ROSTER_NAME]]
+    assert [(line["path"], line["files"]) for line in said] == [(str(box.places[rotten]), [founding.ROSTER_NAME])]
     assert [(place / founding.ROSTER_NAME).read_bytes() for place in box.places] == [good, good]
 
 
