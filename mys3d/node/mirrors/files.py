@@ -98,7 +98,7 @@ def reconciled(found: Mapping[Path, Contents | OSError], digests: Mapping[str, s
     if lost and errors:
         raise errors[0]
     if founding.ROSTER_NAME in lost:
-        log.warning("the list of directories is gone: disks that were added must be named", file=founding.ROSTER_NAME)
+        log.warning("no mirror in use has the list of directories: name the added disks", file=founding.ROSTER_NAME)
     for place, contents in copies.items():
         if names := sorted(name for name, _ in digests_of(best).items() - digests_of(contents).items()):
             log.warning("files of a mirror are replaced by those of another one", path=str(place), files=names)

@@ -211,7 +211,7 @@ def test_a_roster_that_is_gone_from_all_mirrors_is_reported_once(make_box) -> No
     (box.places[0] / founding.ROSTER_NAME).unlink()
     with structlog.testing.capture_logs() as said:
         box.keeper().copy_files()
-    assert [line["file"] for line in said if "is gone" in line["event"]] == [founding.ROSTER_NAME]
+    assert [line["file"] for line in said if "no mirror in use" in line["event"]] == [founding.ROSTER_NAME]
 
 
 def test_a_roster_that_is_put_back_into_one_mirror_is_kept(make_box) -> None:
