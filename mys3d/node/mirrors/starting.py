@@ -6,21 +6,27 @@ names the number of a list, so it counts once: an option that stays in a service
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
+from typing import Final
 
 import structlog
 
+from mys3d import limits
 from mys3d.blobs.identity import cluster_of
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.config.remembered import read_remembered
+from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.identity import JournalForgot
+from mys3d.consensus.segments import JournalDamaged
 from mys3d.disks import devices
 from mys3d.errors import Unavailable, Unproven
 from mys3d.filesystem.durable import Folder, exists
 from mys3d.messages import Message
 from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirror_lists.finding import Found
 from mys3d.node.mirror_lists.lists import evidence_of
 from mys3d.node.ownership import objections, stamps
@@ -30,6 +36,8 @@ from mys3d.node.ownership.survey import Survey, has_outer_registry, survey_for
 from mys3d.peers import identity as identities
 
 log = structlog.get_logger("mys3d.node")
+
+_NO_JOURNAL: Final = (-1, -1)  # as term and index: behind every journal that can be read
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,10 +104,27 @@ def refuse_outgrown(start: Start) -> None:
 def prove(config: NodeConfig) -> Start:
     """Find the mirrors that are current by the lists and by the stamps of all disks. Raises Unproven, Unavailable."""
     start = _by_mounts(_by_stamps(_by_lists(newest(config))))
-    if start.is_forced and len(start.mirrors) > 1 and not founding.is_founder(identities.load(start.config.data)):
-        # Its journal is put aside. A single node has no other to heal from, and keeps all mirrors in case of damage.
-        return start.using(start.mirrors[:1])
-    return start
+    if not start.is_forced or len(start.mirrors) == 1:
+        return start
+    identity = identities.load(start.config.data)
+    mirrors = _most_advanced_first(start.mirrors, identity.cluster_id)
+    # A member's journal is put aside. A single node has no other to heal from, and keeps all mirrors in case of damage.
+    return start.using(mirrors if founding.is_founder(identity) else mirrors[:1])
+
+
+def _most_advanced_first(mirrors: Sequence[Path], cluster_id: bytes) -> list[Path]:
+    """A forced start lists the first mirror alone for a moment, so after a crash only that one's writes would count."""
+
+    def end_of(place: Path) -> tuple[int, int]:
+        try:
+            _, index, term = FileDisk(place / founding.JOURNAL_NAME, cluster_id).examine().entries[-1]
+        except JournalDamaged:
+            return _NO_JOURNAL
+        return term, index
+
+    found = at_once([partial(end_of, place) for place in mirrors], limits.mirror_open_seconds)
+    ends = {place: _NO_JOURNAL if isinstance(end, OSError) else end for place, end in zip(mirrors, found, strict=True)}
+    return sorted(mirrors, key=ends.__getitem__, reverse=True)
 
 
 def newest(config: NodeConfig) -> Start:

@@ -1,14 +1,18 @@
 """A node starts only from disks that are proven to be current, or on its operator's word."""
 
 import shutil
+from contextlib import closing
 
 import msgspec
 import pytest
 
+from mys3d.consensus.disk import FileDisk
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.starting import Unproven, choose
 from mys3d.node.ownership.survey import survey_for
+from mys3d.peers import identity as identities
+from tests.consensus.mirrored import work
 
 
 def stale_first_disk(make_box):
@@ -138,3 +142,22 @@ def test_a_returning_disk_whose_later_list_was_only_proposed_is_just_stale(make_
     box.keeper(accepted_loss=refusal_of(box).number)
     box.plug(2)
     assert choose(box.config).mirrors == (box.places[0],)
+
+
+@pytest.mark.parametrize("ahead", [0, 1])
+def test_a_crash_in_a_forced_start_leaves_the_most_advanced_mirror(make_box, monkeypatch, ahead) -> None:
+    """The other one is an image from earlier in the same run, so it has the same list."""
+    box = make_box(3)
+    box.with_lists(2)
+    for position, place in enumerate(box.places):
+        with closing(FileDisk(place / "journal", identities.load(place).cluster_id)) as journal:
+            journal.load()
+            journal.write(work(*range(2, 5 if position == ahead else 4), term=(1, None)))
+    box.unplug(3)
+    box.lose_note()
+    with pytest.raises(Unproven) as refusal:
+        choose(box.config)
+    with monkeypatch.context() as patched, pytest.raises(ZeroDivisionError):
+        patched.setattr(Keeper, "_commit", lambda *_: 1 / 0)
+        box.keeper(accepted_loss=refusal.value.number)
+    assert box.current() == [box.places[ahead]]
