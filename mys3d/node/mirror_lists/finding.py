@@ -55,6 +55,16 @@ class Found:
         were.sort(key=lambda place: -self.records[place].newest.number)
         return next(filter(node_in, [*were, *([] if self.home in self.records else [self.home])]), None)
 
+    @property
+    def last_mirrors(self) -> list[Path]:
+        """If no mirror is current: `best`, then those with its list. Images from one run have the same list."""
+        best = self.best
+        if self.usable or best is None or best not in self.records:
+            return []
+        listed = self.records[best].newest
+        same = [place for place, record in self.records.items() if record.is_mirror and record.newest == listed]
+        return list(dict.fromkeys([best, *filter(node_in, same)]))
+
 
 def notes_about(data: Path, state: Path | None) -> list[Record]:
     """The machine's note of the node in `data`, and those of nodes that had a disk there."""

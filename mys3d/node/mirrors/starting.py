@@ -106,19 +106,22 @@ def prove(config: NodeConfig) -> Start:
     start = _by_mounts(_by_stamps(_by_lists(newest(config))))
     if not start.is_forced or len(start.mirrors) == 1:
         return start
-    identity = identities.load(start.config.data)
-    mirrors = _most_advanced_first(start.mirrors, identity.cluster_id)
+    # The first mirror is listed alone for a moment, so after a crash only its writes would count.
+    mirrors = _most_advanced_first(start.mirrors)
     # A member's journal is put aside. A single node has no other to heal from, and keeps all mirrors in case of damage.
-    return start.using(mirrors if founding.is_founder(identity) else mirrors[:1])
+    return start.using(mirrors if founding.is_founder(identities.load(mirrors[0])) else mirrors[:1])
 
 
-def _most_advanced_first(mirrors: Sequence[Path], cluster_id: bytes) -> list[Path]:
-    """A forced start lists the first mirror alone for a moment, so after a crash only that one's writes would count."""
+def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
+    """Order mirrors by the ends of their journals, where lists and stamps do not tell them apart."""
+    if len(mirrors) < 2:
+        return list(mirrors)
 
     def end_of(place: Path) -> tuple[int, int]:
         try:
-            _, index, term = FileDisk(place / founding.JOURNAL_NAME, cluster_id).examine().entries[-1]
-        except JournalDamaged:
+            journal = FileDisk(place / founding.JOURNAL_NAME, identities.load(place).cluster_id)
+            _, index, term = journal.examine().entries[-1]
+        except (JournalDamaged, Unavailable):
             return _NO_JOURNAL
         return term, index
 
@@ -134,7 +137,8 @@ def newest(config: NodeConfig) -> Start:
     if found is not None and found.rivals:
         raise _two_histories(found)
     objections.refuse_mixture(config, survey)
-    place = (found and found.best) or config.named_data
+    last = [] if found is None else _most_advanced_first(found.last_mirrors)
+    place = next(iter(last), None) or (found and found.best) or config.named_data
     if (mirror := survey.at(place)) is not None and mirror.node:
         objections.refuse_foreign_registry(config, mirror)
         objections.refuse_diverged(survey, mirror, _conflicts(survey, mirror))
@@ -171,7 +175,8 @@ def _by_stamps(start: Start) -> Start:
         start = start.using([each.path for each in current])
         is_accepted = accepted == objections.number_for(current[0].node, start.history.lineage)  # as a peer has asked
         return replace(start, is_forced=start.is_forced or is_accepted)
-    best = max(mirrors, key=lambda each: each.history.lineage.mark)
+    order = _most_advanced_first([each.path for each in mirrors])
+    best = max(mirrors, key=lambda each: (each.history.lineage.mark, -order.index(each.path)))
     refusal = objections.outdated(best, _conflicts(survey, best))
     if not start.is_forced and accepted != refusal.number:
         raise refusal

@@ -2,6 +2,7 @@
 
 import shutil
 from contextlib import closing
+from dataclasses import replace
 
 import msgspec
 import pytest
@@ -144,15 +145,33 @@ def test_a_returning_disk_whose_later_list_was_only_proposed_is_just_stale(make_
     assert choose(box.config).mirrors == (box.places[0],)
 
 
+def write_journals(box, ahead: int) -> None:
+    for position, place in enumerate(box.current()):
+        with closing(FileDisk(place / "journal", identities.load(place).cluster_id)) as journal:
+            journal.load()
+            journal.write(work(*range(2, 5 if position == ahead else 4), term=(1, None)))
+
+
+@pytest.mark.parametrize("ahead", [0, 1])
+def test_of_two_old_mirrors_with_one_list_the_more_advanced_one_is_taken(make_box, ahead) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    write_journals(box, ahead)
+    lists = {place / finding.LIST_NAME: (place / finding.LIST_NAME).read_bytes() for place in box.places}
+    keeper.close()
+    for path, data in lists.items():
+        path.write_bytes(data)
+    with pytest.raises(Unproven) as refusal:
+        choose(box.config)
+    assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[ahead],)
+
+
 @pytest.mark.parametrize("ahead", [0, 1])
 def test_a_crash_in_a_forced_start_leaves_the_most_advanced_mirror(make_box, monkeypatch, ahead) -> None:
     """The other one is an image from earlier in the same run, so it has the same list."""
     box = make_box(3)
     box.with_lists(2)
-    for position, place in enumerate(box.places):
-        with closing(FileDisk(place / "journal", identities.load(place).cluster_id)) as journal:
-            journal.load()
-            journal.write(work(*range(2, 5 if position == ahead else 4), term=(1, None)))
+    write_journals(box, ahead)
     box.unplug(3)
     box.lose_note()
     with pytest.raises(Unproven) as refusal:
