@@ -57,10 +57,10 @@ class Found:
 
     @property
     def last_mirrors(self) -> list[Path]:
-        """If no mirror is current: `best`, then those with its list. Images from one run have the same list."""
+        """`best`, then the other mirrors with its list. Images from one run have the same list."""
         best = self.best
-        if self.usable or best is None or best not in self.records:
-            return []
+        if best is None or best not in self.records:
+            return [] if best is None else [best]
         listed = self.records[best].newest
         same = [place for place, record in self.records.items() if record.is_mirror and record.newest == listed]
         return list(dict.fromkeys([best, *filter(node_in, same)]))

@@ -37,7 +37,7 @@ from mys3d.peers import identity as identities
 
 log = structlog.get_logger("mys3d.node")
 
-_NO_JOURNAL: Final = (-1, -1)  # as term and index: behind every journal that can be read
+_NO_JOURNAL: Final = (-1, -1)  # in place of term and index
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +113,10 @@ def prove(config: NodeConfig) -> Start:
 
 
 def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
-    """Order mirrors by the ends of their journals, where lists and stamps do not tell them apart."""
+    """Order mirrors by the ends of their journals, where lists and stamps do not tell them apart.
+
+    A first one whose journal cannot be read stays first: its rows may be the newest.
+    """
     if len(mirrors) < 2:
         return list(mirrors)
 
@@ -123,11 +126,11 @@ def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
             _, index, term = journal.examine().entries[-1]
         except (JournalDamaged, Unavailable):
             return _NO_JOURNAL
-        return term, index
+        return (term, index) if journal.segments else _NO_JOURNAL
 
     found = at_once([partial(end_of, place) for place in mirrors], limits.mirror_open_seconds)
     ends = {place: _NO_JOURNAL if isinstance(end, OSError) else end for place, end in zip(mirrors, found, strict=True)}
-    return sorted(mirrors, key=ends.__getitem__, reverse=True)
+    return list(mirrors) if ends[mirrors[0]] == _NO_JOURNAL else sorted(mirrors, key=ends.__getitem__, reverse=True)
 
 
 def newest(config: NodeConfig) -> Start:
@@ -137,8 +140,7 @@ def newest(config: NodeConfig) -> Start:
     if found is not None and found.rivals:
         raise _two_histories(found)
     objections.refuse_mixture(config, survey)
-    last = [] if found is None else _most_advanced_first(found.last_mirrors)
-    place = next(iter(last), None) or (found and found.best) or config.named_data
+    place = (found and found.best) or config.named_data
     if (mirror := survey.at(place)) is not None and mirror.node:
         objections.refuse_foreign_registry(config, mirror)
         objections.refuse_diverged(survey, mirror, _conflicts(survey, mirror))
@@ -161,7 +163,7 @@ def _by_lists(start: Start) -> Start:
         start = replace(start, is_forced=not replace(found.evidence, is_noted=False).is_proven)
     if start.is_forced and config.accepted_loss != found.evidence.newest.number:
         raise _doubt(config, found, start.survey.rewritten)
-    return start.using(_sound(found.usable)) if found.usable else start
+    return start.using(_sound(found.usable) if found.usable else _most_advanced_first(found.last_mirrors)[:1])
 
 
 def _by_stamps(start: Start) -> Start:

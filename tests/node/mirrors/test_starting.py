@@ -10,7 +10,7 @@ import pytest
 from mys3d.consensus.disk import FileDisk
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.keeper import Keeper
-from mys3d.node.mirrors.starting import Unproven, choose
+from mys3d.node.mirrors.starting import Unproven, choose, newest
 from mys3d.node.ownership.survey import survey_for
 from mys3d.peers import identity as identities
 from tests.consensus.mirrored import work
@@ -164,6 +164,9 @@ def test_of_two_old_mirrors_with_one_list_the_more_advanced_one_is_taken(make_bo
     with pytest.raises(Unproven) as refusal:
         choose(box.config)
     assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[ahead],)
+    assert newest(box.config).mirrors == (box.places[0],), "each step of a recovery or rejoin must find the same one"
+    shutil.rmtree(box.places[0] / "journal")
+    assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[0],)
 
 
 @pytest.mark.parametrize("ahead", [0, 1])
