@@ -55,15 +55,11 @@ class Found:
         were.sort(key=lambda place: -self.records[place].newest.number)
         return next(filter(node_in, [*were, *([] if self.home in self.records else [self.home])]), None)
 
-    @property
-    def last_mirrors(self) -> list[Path]:
-        """`best`, then the other mirrors with its list. Images from one run have the same list."""
-        best = self.best
-        if best is None or best not in self.records:
-            return [] if best is None else [best]
-        listed = self.records[best].newest
+    def mirrors_like(self, first: Path) -> list[Path]:
+        """`first`, then the other mirrors with its list. Images from one run have the same list."""
+        listed = self.records[first].newest if first in self.records else None
         same = [place for place, record in self.records.items() if record.is_mirror and record.newest == listed]
-        return list(dict.fromkeys([best, *filter(node_in, same)]))
+        return list(dict.fromkeys([first, *same]))
 
 
 def notes_about(data: Path, state: Path | None) -> list[Record]:

@@ -115,7 +115,7 @@ def prove(config: NodeConfig) -> Start:
 def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
     """Order mirrors by the ends of their journals, where lists and stamps do not tell them apart.
 
-    A first one whose journal cannot be read stays first: its rows may be the newest.
+    One with a damaged journal or small file overtakes no other. If it is first it stays so: its rows may be the newest.
     """
     if len(mirrors) < 2:
         return list(mirrors)
@@ -123,8 +123,10 @@ def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
     def end_of(place: Path) -> tuple[int, int]:
         try:
             journal = FileDisk(place / founding.JOURNAL_NAME, identities.load(place).cluster_id)
+            Roster(Folder(place))
+            read_remembered(place)
             _, index, term = journal.examine().entries[-1]
-        except (JournalDamaged, Unavailable):
+        except (JournalDamaged, Unavailable, ValueError):
             return _NO_JOURNAL
         return (term, index) if journal.segments else _NO_JOURNAL
 
@@ -163,7 +165,9 @@ def _by_lists(start: Start) -> Start:
         start = replace(start, is_forced=not replace(found.evidence, is_noted=False).is_proven)
     if start.is_forced and config.accepted_loss != found.evidence.newest.number:
         raise _doubt(config, found, start.survey.rewritten)
-    return start.using(_sound(found.usable) if found.usable else _most_advanced_first(found.last_mirrors)[:1])
+    if found.usable:
+        return start.using(_sound(found.usable))
+    return start.using(_most_advanced_first(found.mirrors_like(start.mirrors[0]))[:1])
 
 
 def _by_stamps(start: Start) -> Start:
