@@ -127,7 +127,7 @@ def probe(path: Path) -> Directory | None:
 
 
 def _file_id(path: Path) -> tuple[int, int] | None:
-    """None: there is no such directory any more."""
+    """Return the device and inode numbers of the directory, or None if it no longer exists."""
     try:
         status = os.stat(path)
     except FileNotFoundError:
