@@ -68,9 +68,7 @@ def load_mirrors(mirrors: MirrorList, cluster_id: bytes) -> Loaded:
     if not loaded:
         raise _first_cause(unloaded)
     loaded = _align(mirrors, loaded, unloaded)
-    ends, unread = mirrors.read_applied(mirrors.current)
-    mirrors.judge(unread)
-    _keep_fitting(mirrors, loaded, ends, {})
+    _keep_fitting(mirrors, loaded, mirrors.read_applied(), {})
     return min((loaded[mirror] for mirror in mirrors.current), key=lambda found: found.entries[0][1])
 
 

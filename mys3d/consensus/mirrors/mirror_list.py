@@ -176,16 +176,17 @@ class MirrorList:
             for mirror in failed:
                 self.lose(mirror, _cause_of_job(mirror, errors[mirror]))
 
-    def read_applied(self, mirrors: Sequence[Mirror]) -> tuple[dict[Mirror, tuple[int, int]], dict[Mirror, Exception]]:
-        """The index and term with which the rows of each end, or else its error, which says nothing of the others."""
+    def read_applied(self) -> dict[Mirror, tuple[int, int]]:
+        """The index and term with which the rows of each current mirror end. Loses or raises as `judge` does."""
         values: dict[Mirror, tuple[int, int]] = {}
         errors: dict[Mirror, Exception] = {}
-        for mirror in mirrors:
+        for mirror in self.current:
             try:
                 values[mirror] = applied(mirror.store.reader())
             except (OSError, Unavailable, RowDamaged) as error:
                 errors[mirror] = error
-        return values, errors
+        self.judge(errors)
+        return values
 
     def keep_only(self, kept: Mirror, why: Message, *, is_installing: bool = False) -> None:
         """Lose all other mirrors, and record that. Blocking. Raises Unavailable: `kept` itself is lost."""

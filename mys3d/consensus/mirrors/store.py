@@ -61,10 +61,7 @@ class MirroredStore:
 
     def level(self) -> None:
         """Read the mirror that is furthest behind. Before the first write, whenever a start has lost mirrors."""
-        ends: dict[Mirror, tuple[int, int]] = {}
-        if len(self._mirrors.current) > 1:
-            ends, unread = self._mirrors.read_applied(self._mirrors.current)
-            self._mirrors.judge(unread)
+        ends = self._mirrors.read_applied() if len(self._mirrors.current) > 1 else {}
         current = self._mirrors.current
         indexes = [ends[mirror][0] for mirror in current] if len(current) > 1 else [0]
         for mirror, index in zip(current, indexes, strict=True):

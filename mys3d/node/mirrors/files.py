@@ -5,7 +5,7 @@ A directory without its list is an empty mount point, or a deleted one, and noth
 """
 
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -89,8 +89,7 @@ def reconciled(found: Mapping[Path, Contents | OSError], digests: Mapping[str, s
     """The files that all mirrors are to have. Raises OSError if only a mirror that was not read may have one."""
     copies = {place: each for place, each in found.items() if not isinstance(each, OSError)}
     errors = [each for each in found.values() if isinstance(each, OSError)]
-    if scarce := [error for error in errors if error.errno in SCARCE]:  # no fault of a disk
-        raise scarce[0]
+    raise_if_scarce(errors)
     if not copies:
         raise errors[0]
     best = best_of(list(copies.values()), digests)
@@ -103,6 +102,13 @@ def reconciled(found: Mapping[Path, Contents | OSError], digests: Mapping[str, s
         if names := sorted(name for name, _ in digests_of(best).items() - digests_of(contents).items()):
             log.warning("files of a mirror are replaced by those of another one", path=str(place), files=names)
     return best
+
+
+def raise_if_scarce(errors: Iterable[OSError]) -> None:
+    """Too many open files are no fault of a disk, so they must not cost a mirror."""
+    for error in errors:
+        if error.errno in SCARCE:
+            raise error
 
 
 def is_expected(name: str, digests: Mapping[str, str]) -> bool:

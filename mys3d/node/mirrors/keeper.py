@@ -19,7 +19,6 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.audit.log import AUDIT_FILES, AUDIT_NAME
-from mys3d.blobs.volume import SCARCE
 from mys3d.config.sources import IDENTITY_NAME, NODE_FILE
 from mys3d.consensus.mirrors.mirror_list import PLANNED
 from mys3d.consensus.mirrors.mirror_set import Place
@@ -155,8 +154,13 @@ class Keeper:
         if self.listed is not None:
             places = [place for place in (self._audit, *self.current) if place in self.disks]
             self._audit = next((place for place in places if finding.read(place / finding.LIST_NAME)), self._audit)
-        require_mounted(self._audit, IDENTITY_NAME if self.listed is None else finding.LIST_NAME)
+        require_mounted(self._audit, self._proof_name)
         return self._audit / AUDIT_NAME
+
+    @property
+    def _proof_name(self) -> str:
+        """The file that tells a mounted disk from its empty mount point."""
+        return IDENTITY_NAME if self.listed is None else finding.LIST_NAME
 
     @property
     def audit_place(self) -> Path:
@@ -379,7 +383,7 @@ class Keeper:
         try:
             return (place / name).read_bytes()
         except FileNotFoundError as error:
-            if exists(place / (IDENTITY_NAME if self.listed is None else finding.LIST_NAME)):
+            if exists(place / self._proof_name):
                 raise
             raise OSError(errno.ENODEV, "the node's files are gone: is its disk mounted?", str(place)) from error
 
@@ -430,9 +434,7 @@ class Keeper:
 
     def _survivors(self, places: Sequence[Path], results: Sequence[OSError | None]) -> list[Path]:
         failed = {place: result for place, result in zip(places, results, strict=True) if result is not None}
-        for error in failed.values():
-            if error.errno in SCARCE:  # no fault of a disk
-                raise error
+        files.raise_if_scarce(failed.values())
         for place, error in failed.items():
             self.note_loss(place, own_message_of(error))
         return [place for place in places if place not in failed]

@@ -122,9 +122,7 @@ def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
 
     def end_of(place: Path) -> tuple[int, int]:
         try:
-            journal = FileDisk(place / founding.JOURNAL_NAME, identities.load(place).cluster_id)
-            Roster(Folder(place))
-            read_remembered(place)
+            journal = FileDisk(place / founding.JOURNAL_NAME, _checked_identity(place).cluster_id)
             _, index, term = journal.examine().entries[-1]
         except (JournalDamaged, Unavailable, ValueError):
             return _NO_JOURNAL
@@ -261,9 +259,7 @@ def _sound(places: list[Path]) -> tuple[Path, ...]:
     sound, with_files = [], []
     for place in places:
         try:
-            identity = identities.load(place)
-            Roster(Folder(place))
-            read_remembered(place)
+            identity = _checked_identity(place)
             with_files.append(place)
             rebirth.life_of(place, identity)
         except (Unavailable, JournalForgot, OSError, ValueError) as error:
@@ -273,6 +269,14 @@ def _sound(places: list[Path]) -> tuple[Path, ...]:
     if not sound and with_files:
         return tuple(dict.fromkeys([*with_files, *places]))
     return tuple(sound or places[:1])
+
+
+def _checked_identity(place: Path) -> identities.Identity:
+    """The identity of a mirror whose roster and settings can be read too. Raises Unavailable, OSError, ValueError."""
+    identity = identities.load(place)
+    Roster(Folder(place))
+    read_remembered(place)
+    return identity
 
 
 def _refuse_damaged_list(data: Path) -> None:
