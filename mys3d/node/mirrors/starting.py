@@ -115,16 +115,17 @@ def prove(config: NodeConfig) -> Start:
 def _most_advanced_first(mirrors: Sequence[Path]) -> list[Path]:
     """Order mirrors by the ends of their journals, where lists and stamps do not tell them apart.
 
-    One with a damaged journal or small file overtakes no other. If it is first it stays so: its rows may be the newest.
+    A first one whose journal cannot be read stays first: its rows may be the newest. A damaged roster or damaged
+    settings do not count, because the operator can replace them, but not the writes.
     """
     if len(mirrors) < 2:
         return list(mirrors)
 
     def end_of(place: Path) -> tuple[int, int]:
         try:
-            journal = FileDisk(place / founding.JOURNAL_NAME, _checked_identity(place).cluster_id)
+            journal = FileDisk(place / founding.JOURNAL_NAME, identities.load(place).cluster_id)
             _, index, term = journal.examine().entries[-1]
-        except (JournalDamaged, Unavailable, ValueError):
+        except (JournalDamaged, Unavailable):
             return _NO_JOURNAL
         return (term, index) if journal.segments else _NO_JOURNAL
 
@@ -259,7 +260,9 @@ def _sound(places: list[Path]) -> tuple[Path, ...]:
     sound, with_files = [], []
     for place in places:
         try:
-            identity = _checked_identity(place)
+            identity = identities.load(place)
+            Roster(Folder(place))
+            read_remembered(place)
             with_files.append(place)
             rebirth.life_of(place, identity)
         except (Unavailable, JournalForgot, OSError, ValueError) as error:
@@ -269,14 +272,6 @@ def _sound(places: list[Path]) -> tuple[Path, ...]:
     if not sound and with_files:
         return tuple(dict.fromkeys([*with_files, *places]))
     return tuple(sound or places[:1])
-
-
-def _checked_identity(place: Path) -> identities.Identity:
-    """The identity of a mirror whose roster and settings can be read too. Raises Unavailable, OSError, ValueError."""
-    identity = identities.load(place)
-    Roster(Folder(place))
-    read_remembered(place)
-    return identity
 
 
 def _refuse_damaged_list(data: Path) -> None:

@@ -165,9 +165,10 @@ def test_of_two_old_mirrors_with_one_list_the_more_advanced_one_is_taken(make_bo
         choose(box.config)
     assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[ahead],)
     assert newest(box.config).mirrors == (box.places[0],), "each step of a recovery or rejoin must find the same one"
-    (box.places[1] / "directories.json").write_text("rot")
-    assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[0],)
-    (box.places[1] / "directories.json").unlink()
+    for damaged in (place / name for place in box.places for name in ("directories.json", "settings.json")):
+        damaged.write_text("rot")
+        assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[ahead],), damaged
+        damaged.unlink()
     shutil.rmtree(box.places[0] / "journal")
     assert choose(replace(box.config, accepted_loss=refusal.value.number)).mirrors == (box.places[0],)
 
