@@ -178,7 +178,7 @@ def _write_and_sync(fd: int, data: bytes) -> None:
 
 
 class Files(Protocol):
-    """The small files of a node, by their paths within its data directory. Every method waits for the disk."""
+    """The small files of a node, by their paths within its data directory. Reads and changes wait for the disk."""
 
     def read(self, name: str) -> bytes:
         """Raises FileNotFoundError, or another OSError."""
@@ -190,6 +190,10 @@ class Files(Protocol):
 
     def remove(self, name: str) -> None:
         """If it is there. Raises OSError."""
+        ...
+
+    def locate(self, name: str) -> Path:
+        """Where the operator finds the file that `read` tries first."""
         ...
 
 
@@ -207,6 +211,9 @@ class Folder:
 
     def remove(self, name: str) -> None:
         (self.path / name).unlink(missing_ok=True)
+
+    def locate(self, name: str) -> Path:
+        return self.path / name
 
 
 class Unsaved:
@@ -227,3 +234,6 @@ class Unsaved:
 
     def remove(self, name: str) -> None:
         self._changed[name] = None
+
+    def locate(self, name: str) -> Path:
+        return self._folder.locate(name)

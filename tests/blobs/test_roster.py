@@ -94,8 +94,9 @@ def test_an_added_directory_that_is_configured_elsewhere_is_no_longer_expected(f
 @pytest.mark.parametrize("text", [b"", b"{", b'{"format": 1}', b'{"format": 1, "directories": {"/a": "zz"}}'])
 def test_a_damaged_roster_is_refused(files: Folder, text: bytes) -> None:
     files.write(NAME, text)
-    with pytest.raises(Unavailable, match="is damaged"):
+    with pytest.raises(Unavailable) as refusal:
         Roster(files)
+    assert str(refusal.value).startswith(f"{files.path / NAME} is damaged")
 
 
 def test_a_roster_of_a_later_format_is_refused(files: Folder) -> None:

@@ -404,6 +404,9 @@ class Keeper:
             else:
                 self._write({name: None})
 
+    def locate(self, name: str) -> Path:
+        return self.current[0] / name
+
     def copy_files(self) -> None:
         """Give the other mirrors the files of the first, which a start writes there alone. Raises OSError."""
         with self._changing(files.NAMES):
