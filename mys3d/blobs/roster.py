@@ -259,8 +259,8 @@ def _load(files: Files) -> _Stored:
     except OSError as error:
         raise Unavailable(f"{NAME} of this node cannot be read: {error}") from error
     except (msgspec.DecodeError, ValueError) as error:
-        path = files.locate(NAME)  # the copies in other mirrors may be whole, and should stay
-        raise Unavailable(f"{path} is damaged: {error}; remove it when all disks are mounted") from error
+        advice = "copy it from a mirror in which it is whole, or else remove it when all disks are mounted"
+        raise Unavailable(f"{files.locate(NAME)} is damaged: {error}; {advice}") from error
     if not 1 <= stored.format <= FORMAT:
         raise Unavailable(f"{NAME} of this node has format {stored.format}, this program reads up to {FORMAT}")
     return replace(stored, directories=directories)
