@@ -12,6 +12,7 @@ import trio
 
 from mys3d.model.names import NodeId
 from mys3d.model.scrub import ScrubAction
+from mys3d.registry import queries
 from tests.simulation import wrong_clocks
 from tests.simulation.aimed import Aimed
 from tests.simulation.broken_chains import BrokenChains
@@ -301,6 +302,9 @@ class Storm:
             return
         if len(self._world.nodes) < 3:
             return  # the other one of two voters is no majority: that is a case for `mys3d recover`
+        voters = queries.voters(self._world.laws.newest_rows())
+        if not all(each.node.consensus.raft.is_voter() for each in self._world.nodes if each.id in voters):
+            return  # the last one that forgot has had no majority to promote it again, however long ago that was
         self._forgot_at = trio.current_time()
         node.crash(power=self._dice.random() < 0.5)
         node.promises.is_journal_harmed = True
