@@ -23,7 +23,6 @@ from mys3d.consensus.raft import Raft
 from mys3d.consensus.snapshot import SnapshotStore
 from mys3d.consensus.ticker import Sync
 from mys3d.errors import Unavailable
-from mys3d.model.names import NodeId
 from mys3d.runtime.ticks import next_tick
 
 
@@ -38,18 +37,22 @@ class Compaction:
     cuts_count: int = 0
     _due: trio.Event = field(default_factory=trio.Event)
     _disk_first: int = field(init=False)
-    _disk_voters: frozenset[NodeId] = field(init=False)  # of the rows on disk
+    _disk_applied: int = 0  # the rows on disk have at least the entries up to this index
 
     def __post_init__(self) -> None:
         self._disk_first = self.raft.log.first_index
-        self._disk_voters = self.raft.voters_row.applied
+
+    def has_unflushed_voters(self) -> bool:
+        """After a crash, this node would find a change of the voters in its log, and not know if it is committed."""
+        row = self.raft.voters_row
+        return bool(row.changes) or row.changed_at > self._disk_applied
 
     def look(self) -> None:
         """Trim the memory when it holds too much. Called on the loop, often; cheap when there is nothing to do."""
         raft, log = self.raft, self.raft.log
         if raft.is_stale or raft.is_installing:
             return
-        if raft.voters_row.applied != self._disk_voters:
+        if raft.voters_row.changed_at > self._disk_applied:
             self._due.set()
         applied_count = raft.last_applied - log.first_index
         # Before it is full: a full log refuses proposals until the next trim.
@@ -85,19 +88,19 @@ class Compaction:
         while True:
             await self._due.wait()
             self._due = trio.Event()
-            applied, voters = self.raft.last_applied, self.raft.voters_row.applied
+            applied = self.raft.last_applied
             try:
                 await sync(flush)
             except Unavailable:  # a full disk; damage is handled by the store
                 await trio.sleep(limits.snapshot_rest_seconds)
                 self._due.set()
                 continue
-            self._disk_voters = voters
             self.flushed(applied)
             wake()
 
     def flushed(self, index: int) -> None:
         """Every row up to `index` is on disk."""
+        self._disk_applied = index
         floor = min(index, self.raft.log.first_index)
         if floor > self._disk_first:
             self._disk_first = floor

@@ -276,6 +276,7 @@ class Consensus:
             awaits_promotion=raft.awaits_promotion(),
             is_stalled=raft.is_stalled,
             refuses_clocks=raft.is_leader() and self._is_clock_doubted,
+            has_unflushed_voters=self.compaction.has_unflushed_voters(),
         )
 
     def time(self) -> Reading:

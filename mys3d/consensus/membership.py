@@ -68,6 +68,7 @@ class Voters:
     applied: frozenset[NodeId]
     changes: list[tuple[int, NodeId, bool, bytes]] = field(default_factory=list)
     pins: dict[NodeId, bytes] = field(default_factory=dict)
+    changed_at: int = 0  # the index of the last applied change. 0: none since the rows were read from disk
 
     def now(self) -> frozenset[NodeId]:
         return self.before(None)
@@ -126,7 +127,7 @@ class Voters:
     def settle(self, index: int) -> None:
         """Everything up to `index` is applied."""
         while self.changes and self.changes[0][0] <= index:
-            _, node, votes, incarnation = self.changes.pop(0)
+            self.changed_at, node, votes, incarnation = self.changes.pop(0)
             if votes and incarnation:
                 self.pins[node] = incarnation
             self.applied = self.applied | {node} if votes else self.applied - {node}

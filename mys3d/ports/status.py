@@ -46,6 +46,7 @@ class RaftStatus:
     awaits_promotion: bool = False  # it lost its journal: it is listed as a voter, but its vote does not count yet
     is_stalled: bool = False  # its rows cannot be written now, so it takes no proposals
     refuses_clocks: bool = False  # it leads, and takes no proposals because it cannot believe its own clock
+    has_unflushed_voters: bool = False  # its log has a change of the voters that its rows on disk lack
 
 
 @dataclass(frozen=True, slots=True)

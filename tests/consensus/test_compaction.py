@@ -4,7 +4,7 @@ import trio
 
 from mys3d import limits
 from mys3d.consensus.compaction import Compaction, sweep
-from mys3d.consensus.membership import Voters
+from mys3d.consensus.membership import Voters, encode_change
 from mys3d.errors import Unavailable
 
 
@@ -137,6 +137,12 @@ async def test_the_disk_follows_once_the_rows_are_flushed(nursery, autojump_cloc
     assert compaction.cuts_count == 2
 
 
+def change_voters(engine, node, votes):
+    engine.last_applied += 1
+    engine.voters_row.added((encode_change(node, votes), engine.last_applied, 1))
+    engine.voters_row.settle(engine.last_applied)
+
+
 async def test_a_change_of_voters_is_flushed_at_once_and_nothing_else_is(nursery, autojump_clock):
     log, flushed = Log(last=20), []
     engine = Engine(log, 20)
@@ -149,11 +155,40 @@ async def test_a_change_of_voters_is_flushed_at_once_and_nothing_else_is(nursery
     compaction.look()
     await trio.sleep(1)
     assert flushed == []
-    engine.voters_row.applied = frozenset({"n1", "n2"})
+    change_voters(engine, "n2", votes=True)
     for _ in range(3):
         compaction.look()
         await trio.sleep(1)
     assert flushed == [{"n1", "n2"}] and log.dropped == []
+
+
+async def test_voters_count_as_flushed_only_after_a_flush_that_began_after_their_last_change(nursery, autojump_clock):
+    engine, is_full = Engine(Log(last=30), 20), True
+    compaction = Compaction(engine, 100, lambda: None)
+
+    async def sync(work):
+        if is_full:
+            raise Unavailable("the disk is full")
+        await trio.sleep(100)
+
+    nursery.start_soon(compaction.run, lambda: None, sync, lambda: None)
+    assert not compaction.has_unflushed_voters()
+    engine.voters_row.added((encode_change("n2", True), 21, 1))
+    assert compaction.has_unflushed_voters()
+    engine.voters_row.cut(21)
+    change_voters(engine, "n2", votes=True)
+    change_voters(engine, "n2", votes=False)  # the same voters as on disk, but the log has changes above those rows
+    compaction.look()
+    await trio.sleep(500)
+    assert compaction.has_unflushed_voters()
+    is_full = False
+    await trio.sleep(50)
+    change_voters(engine, "n3", votes=True)
+    compaction.look()
+    await trio.sleep(100)
+    assert compaction.has_unflushed_voters()
+    await trio.sleep(100)
+    assert not compaction.has_unflushed_voters()
 
 
 class Rows:

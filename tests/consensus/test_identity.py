@@ -150,12 +150,13 @@ def test_a_pair_does_not_become_one_while_both_have_their_journals(hand):
 
 @pytest.mark.parametrize("is_flushed", [True, False])
 def test_the_last_of_three_leads_after_a_crash_only_if_its_rows_say_that_two_were_left(world, is_flushed):
-    """The second has renounced its vote. Only from the rows does the last one know that a third is not needed."""
+    """The second has lost its journal. Only from the rows does the last one know that a third is not needed."""
     world.change(A, C, votes=False)
     world.pump(8, 0.01)
     assert world.nodes[B].raft.voters_row.is_pair()
     if is_flushed:
         world.flush(A)
+    assert world.nodes[A].status().has_unflushed_voters != is_flushed
     world.kill(C)
     world.members = (A, B)
     lose(world, B)

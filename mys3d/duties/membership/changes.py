@@ -221,6 +221,7 @@ class Membership:
         if layout is not None:
             self._see_to_report(layout)
             await self._see_to_leaving(layout)
+            await self._see_to_renouncing()
         late = await self._late_joiners()
         is_leader = self._ports.registry.status().is_leader
         if not is_leader:
@@ -254,8 +255,8 @@ class Membership:
         return self._ports.registry.status().applied_index, followers
 
     async def _see_to_leaving(self, layout: Layout) -> None:
-        """The steps of leaving that only this node can take: give up its vote as one of two voters, and log that it is
-        no longer a member. The other nodes then refuse its connections, so load balancers get a notice first."""
+        """The step of leaving that only this node can take: log that it is no longer a member. The other nodes then
+        refuse its connections, so load balancers get a notice first."""
         view = self._ports.registry.view()
         own, voters = queries.member(view, self._ports.node), queries.voters(view)
         plan = queries.coding_plan(view)
@@ -267,16 +268,36 @@ class Membership:
             self._leaves_at = None
         elif self._leaves_at is None:
             self._leaves_at = trio.current_time() + (0.0 if own.is_witness else self._notice_seconds)
-        if own.is_staying() and not (own.is_witness and is_spare_witness(own, queries.members(view))):
-            return
-        if _is_needed(layout, plan, own.id):
-            return
-        if len(voters) == 2 and own.id in voters and self._ports.registry.status().leader not in (None, own.id):
-            self._ports.registry.renounce()
         if own.state is MemberState.ACTIVE and self._leaves_at is not None and trio.current_time() >= self._leaves_at:
             with contextlib.suppress(Rejected, Unavailable, OutcomeUnknown):  # decided again at the next step
                 await self._ports.registry.propose(UpdateMember(own.id, state=MemberState.LEAVING))
                 log.warning("this node holds nothing that is needed: it leaves the cluster, and then ends by itself")
+
+    async def _see_to_renouncing(self) -> None:
+        """Give up this node's vote as one of two voters, once the other one has on disk that they are only two.
+
+        Otherwise it would not know that after a crash, and would wait for ever for the vote that this node gave up.
+        """
+        if (partner := self._partner_to_yield_to()) is None:
+            return
+        with contextlib.suppress(Unavailable):  # it is asked again at the next step
+            theirs = (await self._ports.peers.status(partner)).raft
+            is_pair = set(theirs.voters) == {partner, self._ports.node} and not theirs.has_unflushed_voters
+            if is_pair and theirs.is_leader and self._partner_to_yield_to() == partner:
+                self._ports.registry.renounce()
+
+    def _partner_to_yield_to(self) -> NodeId | None:
+        """The other one of two voters, if it leads and this node is to have no vote."""
+        view = self._ports.registry.view()
+        own, voters = queries.member(view, self._ports.node), queries.voters(view)
+        if own is None or len(voters) != 2 or own.id not in voters:
+            return None
+        if own.is_staying() and not (own.is_witness and is_spare_witness(own, queries.members(view))):
+            return None
+        layout, leader = queries.layout(view), self._ports.registry.status().leader
+        if layout is None or _is_needed(layout, queries.coding_plan(view), own.id) or leader == own.id:
+            return None
+        return leader
 
     async def _late_joiners(self) -> frozenset[NodeId]:
         """Those that have the log and are still applying it, while a witness votes. Such a machine would take the vote

@@ -211,6 +211,41 @@ async def test_a_node_that_leaves_gives_notice_while_it_is_still_a_member(
     assert [each.is_departing() for each in memberships] == [False, False, False, not is_undone]
 
 
+@pytest.mark.parametrize("obstacle", ["unflushed", "three voters", "no leader", "no answer", "called off meanwhile"])
+async def test_one_of_two_voters_keeps_its_journal_until_the_other_can_lead_without_it_after_a_crash(
+    make_grid: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, obstacle: str
+) -> None:
+    grid = await make_grid(2, grown=False)
+    await start_all(grid, nursery)
+    await trio.sleep(60.0)
+    registry, leaver, asked = grid[0].ports.registry, grid.ids[1], []
+    status_of = grid[1].ports.peers.status
+
+    async def hindered_status(node: NodeId) -> Any:
+        asked.append(node)
+        found = await status_of(node)
+        if obstacle == "no answer":
+            raise Unavailable("it has crashed")
+        if obstacle == "called off meanwhile":
+            await registry.propose(UpdateMember(leaver, intent=Intent.STAY))
+        fields = {
+            "unflushed": {"has_unflushed_voters": True},
+            "three voters": {"voters": (*grid.ids, THREE)},
+            "no leader": {"is_leader": False},
+        }
+        return replace(found, raft=replace(found.raft, **fields.get(obstacle, {})))
+
+    with monkeypatch.context() as patch:
+        patch.setattr(grid[1].ports.peers, "status", hindered_status)
+        await registry.propose(UpdateMember(leaver, intent=Intent.LEAVE))
+        await trio.sleep(120.0)
+        assert leaver not in grid.cluster.incarnations
+        assert set(asked) == {grid.ids[0]}
+    await registry.propose(UpdateMember(leaver, intent=Intent.LEAVE))
+    await trio.sleep(120.0)
+    assert queries.voters(registry.view()) == (grid.ids[0],)
+
+
 async def test_a_duty_that_fails_is_tried_again(
     make_grid: Callable[..., Awaitable[Any]], nursery: Any, autojump_clock: MockClock, monkeypatch: Any
 ) -> None:
