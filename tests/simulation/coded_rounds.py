@@ -128,7 +128,7 @@ class CodedRound:
     async def _drain(self) -> Finish | None:
         """For good, or until the operator thinks better of it."""
         world, done = self._world, trio.Event()
-        machine = self._changing = world.departures.candidate()
+        machine = self._changing = world.departures.choose()
         if machine is None:
             return None
         is_final, seconds = self._dice.random() < 0.6, self._dice.uniform(0.5, 8.0)

@@ -26,14 +26,19 @@ class Departures:
         self.nodes: list[SimulatedNode] = []  # that are to hold nothing, at most one
         self._world = world
 
-    def candidate(self) -> "SimulatedNode | None":
-        """A member that may go now. None: too few would stay, or another one is going."""
+    def choose(self) -> "SimulatedNode | None":
+        """A member for `drain` or `leave`. None: too few would stay, or another one is going.
+
+        It counts as going at once, or the run could end its faults and be judged before that task has begun.
+        """
         members = [node for node in self._world.nodes if self._is_member(node)]
-        return self._world.dice.choice(members) if len(members) > STAYING_MIN and not self.nodes else None
+        if len(members) <= STAYING_MIN or self.nodes:
+            return None
+        self.nodes.append(node := self._world.dice.choice(members))
+        return node
 
     async def drain(self, node: "SimulatedNode", seconds: float) -> None:
         """What `mys3d drain` does; after a while the operator thinks better of it."""
-        self.nodes.append(node)
         await self._want(node, intent=Intent.DRAIN)
         await self._world.hold.sleep(seconds)
         await self._want(node, intent=Intent.STAY)
@@ -41,7 +46,6 @@ class Departures:
 
     async def leave(self, node: "SimulatedNode", is_killed: bool) -> None:
         """What `mys3d leave` does; with `is_killed` the node dies for good on its way, and is removed."""
-        self.nodes.append(node)
         self._world.trace.note("leave", node.id)
         await self._want(node, intent=Intent.LEAVE)
         await self._world.hold.sleep(0)

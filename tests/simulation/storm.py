@@ -340,12 +340,12 @@ class Storm:
 
     async def _leave(self) -> None:
         """A node goes for good, alive or killed on its way, while enough others stay."""
-        node = self._world.departures.candidate()
+        node = self._world.departures.choose()
         if node is not None:
             self._world.nursery.start_soon(self._world.departures.leave, node, self._dice.random() < 0.3)
 
     async def _drain(self) -> None:
-        node = self._world.departures.candidate()
+        node = self._world.departures.choose()
         if node is not None:
             seconds = self._dice.uniform(0.1, 15.0)
             self._world.nursery.start_soon(self._world.departures.drain, node, seconds)
