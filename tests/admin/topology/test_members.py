@@ -219,6 +219,12 @@ async def test_one_of_the_last_three_stays_unless_the_operator_insists_twice(mak
     await remove_member(grid[0].ports, calls.Remove(grid.ids[2], 2))
 
 
+async def test_the_refusal_to_remove_one_of_two_machines_speaks_of_two(make_grid: Make) -> None:
+    grid = await make_grid(2)
+    grid.network.partition(grid.ids[1])
+    assert "would remain, and 2 hold the copies" in (await refused(grid, grid.ids[1])).detail
+
+
 async def test_who_is_removed_knows_no_key_of_the_cluster_any_more(
     make_grid: Make, make_keychain: Any, papers_of: Any
 ) -> None:
