@@ -83,7 +83,7 @@ class Outages:
         is_one_too_many = 2 * (len(world.dead) + 1) >= len(world.nodes) + len(world.dead)
         if len(world.nodes) <= LIVING_MIN or is_one_too_many or not world.rebuilds.is_done():
             return
-        if world.departures.can_do_without(node):
+        if not world.storm.is_over and world.departures.can_do_without(node):
             world.bury(node)
 
     async def death_when_full(self) -> None:
