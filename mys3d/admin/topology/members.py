@@ -234,8 +234,7 @@ async def _refuse_removal(ports: Ports, presence: Presence, member: Member, reac
     refuse_loss_of_single_copies(members, presence.single_copies, member)
     if _is_one_of_the_last(presence, member):
         count, word = _others_count(members, member), name_or_id(members, member)
-        holders_count = sum(each.id in presence.holding and not each.is_witness for each in members)
-        refusal = Message("members.too-few-remain", count=count, needed=min(OTHERS_MIN, holders_count), word=word)
+        refusal = Message("members.too-few-remain", count=count, needed=count + 1, word=word)
         raise Rejected(Reason.STILL_NEEDED, refusal.with_remedy(Remedy("token", {"replace": word})))
 
 
