@@ -255,8 +255,8 @@ class Membership:
         return self._ports.registry.status().applied_index, followers
 
     async def _see_to_leaving(self, layout: Layout) -> None:
-        """The step of leaving that only this node can take: log that it is no longer a member. The other nodes then
-        refuse its connections, so load balancers get a notice first."""
+        """Propose this node's own removal from the cluster, once it was asked to leave and holds nothing that is
+        needed. The other nodes then refuse its connections, so load balancers get a notice first."""
         view = self._ports.registry.view()
         own, voters = queries.member(view, self._ports.node), queries.voters(view)
         plan = queries.coding_plan(view)

@@ -211,9 +211,9 @@ async def test_a_node_that_leaves_gives_notice_while_it_is_still_a_member(
     assert [each.is_departing() for each in memberships] == [False, False, False, not is_undone]
 
 
-@pytest.mark.parametrize("obstacle", ["unflushed", "three voters", "no leader", "no answer", "called off meanwhile"])
+@pytest.mark.parametrize("scenario", ["unflushed", "three voters", "not leader", "unreachable", "leave cancelled"])
 async def test_one_of_two_voters_keeps_its_journal_until_the_other_can_lead_without_it_after_a_crash(
-    make_grid: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, obstacle: str
+    make_grid: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, scenario: str
 ) -> None:
     grid = await make_grid(2, grown=False)
     await start_all(grid, nursery)
@@ -221,22 +221,22 @@ async def test_one_of_two_voters_keeps_its_journal_until_the_other_can_lead_with
     registry, leaver, asked = grid[0].ports.registry, grid.ids[1], []
     status_of = grid[1].ports.peers.status
 
-    async def hindered_status(node: NodeId) -> Any:
+    async def patched_status(node: NodeId) -> Any:
         asked.append(node)
         found = await status_of(node)
-        if obstacle == "no answer":
+        if scenario == "unreachable":
             raise Unavailable("it has crashed")
-        if obstacle == "called off meanwhile":
+        if scenario == "leave cancelled":
             await registry.propose(UpdateMember(leaver, intent=Intent.STAY))
         fields = {
             "unflushed": {"has_unflushed_voters": True},
             "three voters": {"voters": (*grid.ids, THREE)},
-            "no leader": {"is_leader": False},
+            "not leader": {"is_leader": False},
         }
-        return replace(found, raft=replace(found.raft, **fields.get(obstacle, {})))
+        return replace(found, raft=replace(found.raft, **fields.get(scenario, {})))
 
     with monkeypatch.context() as patch:
-        patch.setattr(grid[1].ports.peers, "status", hindered_status)
+        patch.setattr(grid[1].ports.peers, "status", patched_status)
         await registry.propose(UpdateMember(leaver, intent=Intent.LEAVE))
         await trio.sleep(120.0)
         assert leaver not in grid.cluster.incarnations
