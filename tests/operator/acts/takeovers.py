@@ -97,7 +97,9 @@ def go_back_to_minio_and_return(world: World) -> None:
         for name, value in world.source.items():
             if value and name not in KEYS:
                 world.judge.wrote(name, value, is_acknowledged=True)
-        takeover.imported |= {name: value for name, value in world.source.items() if value}
+        # An object that was left out for one that clients wrote here is still to come, should they delete theirs.
+        arrived = {name for name, value in world.source.items() if name not in KEYS or value in takeover.offered}
+        takeover.imported |= {name: value for name, value in world.source.items() if value and name in arrived}
 
 
 @act(TOPIC, 2, when=lambda world: _has_minio(world) and world.step > 3)
