@@ -92,7 +92,9 @@ async def enable(ports: Ports, *, user: str = "", group: str = "", is_wanted: bo
     As in MinIO, a member of a disabled group also loses what its other policies allow.
     """
     holder = of_user(UserId(user)) if user else of_group(group)
-    if is_enabled(queries.rights(ports.registry.view(), holder) or _NONE) == is_wanted:
+    # A managed file disables with another text, which has to be replaced so that no later revision enables the user.
+    denial = dict((queries.rights(ports.registry.view(), holder) or _NONE).inline).get(DISABLED)
+    if denial == (None if is_wanted else DENIAL):
         return
     off = calls.ChangeRights(user, group=group, attach=(DISABLED,), text=DENIAL)
     on = calls.ChangeRights(user, group=group, detach=(DISABLED,))

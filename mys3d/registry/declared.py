@@ -18,6 +18,7 @@ from mys3d.registry import faults, keys
 from mys3d.registry.accounts import PutAccountDocument
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.compression import SetCompression
+from mys3d.registry.declared_records import Record, decode_record, record
 from mys3d.registry.import_marks import Item
 from mys3d.registry.import_steps import ItemChange, fingerprint_of
 from mys3d.registry.keyring import ReplaceSecrets
@@ -51,53 +52,12 @@ class Managed(msgspec.Struct, frozen=True, array_like=True):
     begun_at: Instant = Instant(0)
 
 
-class Subject(msgspec.Struct, frozen=True, array_like=True, order=True):
-    """What a record is about."""
-
-    table: str  # as in the file: buckets, policies, groups, users, keys or targets
-    name: str
-    setting: str = ""  # of a bucket
-
-    def __str__(self) -> str:
-        return ".".join(filter(None, (self.table, self.name, self.setting)))
-
-    @property
-    def row(self) -> bytes:
-        return keys.DECLARED + "\0".join((self.table, self.name, self.setting)).encode()
-
-
-class Record(msgspec.Struct, frozen=True, array_like=True):
-    """The row of what the file has declared of one subject. That of a removed user or key stays."""
-
-    format: int
-    subject: Subject
-    revision: int = 0  # that wrote it
-    created_in: int = 0  # the revision that created the subject; 0: it was there before
-    identity: str = ""  # tells the subject from a later one of the same name
-    policies: tuple[str, ...] = ()
-    groups: tuple[str, ...] = ()
-    secrets: tuple[bytes, ...] = ()  # of a key: keyed digests of those that the file gave it, the latest first
-    has_limits: bool = False  # of a key
-    is_removed: bool = False
-    is_disabled: bool = False  # by the file, and not by hand
-
-
 _managed: Final = decoder(Managed).decode
-_record: Final = decoder(Record).decode
 
 
 def managed(reader: Reader) -> Managed:
     row = reader.get(keys.MANAGED)
     return Managed(FORMAT) if row is None else _managed(row)
-
-
-def record(reader: Reader, subject: Subject) -> Record | None:
-    row = reader.get(subject.row)
-    return None if row is None else _record(row)
-
-
-def records(reader: Reader) -> Iterator[Record]:
-    return (_record(row) for _, row in reader.scan(*keys.stretch(keys.DECLARED)))
 
 
 class BeginRevision(msgspec.Struct, frozen=True, array_like=True, tag="declared-begin"):
@@ -166,6 +126,6 @@ def check_declared(reader: Reader) -> Iterator[str]:
     if state.finished > state.revision:
         yield f"revision {state.finished} of the declared file is finished and was not begun"
     for key, row in reader.scan(*keys.stretch(keys.DECLARED)):
-        found = _record(row)
+        found = decode_record(row)
         if found.subject.row != key or found.revision > state.revision:
             yield f"the record of {found.subject} lies under another key, or is of a later revision"

@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import Credential, User, is_scoped, scoped
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId
-from mys3d.registry import accounts, counters, faults, keyring, keys, passwords, rights
+from mys3d.registry import accounts, counters, declared_records, faults, keyring, keys, passwords, rights
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -337,6 +337,8 @@ class ChangeKey(msgspec.Struct, frozen=True, array_like=True, tag="chkey"):
             description=found.description if self.description is None else self.description,
         )
         keyring.put_credential(tx, record)
+        if self.is_disabled:  # if the file itself disables the key, its entry writes the record afterwards
+            declared_records.note_disabled_by_hand(tx, self.access_key)
         return Applied(at.index)
 
 

@@ -1,7 +1,7 @@
 """A revision never falls, and only the one that was begun last changes anything."""
 
 from mys3d.errors import Reason
-from mys3d.registry import declared, queries
+from mys3d.registry import declared, declared_records, queries
 from mys3d.registry.commands import ApplyDeclared, BeginRevision, SetTrash
 from mys3d.registry.levels import level_of
 
@@ -20,5 +20,5 @@ def test_only_the_latest_revision_changes_something_and_only_until_it_is_finishe
 
 def test_a_record_is_of_no_revision_that_is_still_to_come(machine):
     machine.done(BeginRevision(1, b"digest"))
-    record = declared.Record(1, declared.Subject("buckets", "photos"), revision=2)
+    record = declared_records.Record(1, declared_records.Subject("buckets", "photos"), revision=2)
     assert machine.do(ApplyDeclared(1, 0, after=record)).reason is Reason.INVALID_COMMAND

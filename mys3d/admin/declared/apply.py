@@ -45,9 +45,10 @@ from mys3d.messages import Message
 from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.names import AccessKey, UserId
 from mys3d.ports import Ports, Registry
-from mys3d.registry import declared, members, queries
+from mys3d.registry import declared, declared_records, members, queries
 from mys3d.registry.commands import ApplyDeclared, CreateBucket
-from mys3d.registry.declared import Change, Managed, Subject
+from mys3d.registry.declared import Change, Managed
+from mys3d.registry.declared_records import Subject
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
 
@@ -113,7 +114,7 @@ async def apply_state(
         managed = declared.managed(view)
         if managed.revision and not (state.faults or state.yields):
             return ignored(managed)
-        left = [each for each in state.things if declared.record(view, Subject("buckets", each.name)) is None]
+        left = [each for each in state.things if declared_records.record(view, Subject("buckets", each.name)) is None]
         fenced = dataclasses.replace(ports, registry=cast("Registry", _Fenced(ports.registry, managed)))
         try:
             wanted = dataclasses.replace(state, things=left) if state.yields else state

@@ -33,10 +33,11 @@ from mys3d.model.access import DISABLED
 from mys3d.model.encryption import DIGEST_KEY
 from mys3d.model.names import AccessKey, Instant, LogIndex, UserId
 from mys3d.ports import Ports
-from mys3d.registry import declared, keys, members, queries
+from mys3d.registry import declared, declared_records, keys, members, queries
 from mys3d.registry.codec import encode
 from mys3d.registry.commands import ApplyDeclared, BeginRevision, PutPolicy, ReplaceSecrets, SetRights
-from mys3d.registry.declared import Managed, Subject
+from mys3d.registry.declared import Managed
+from mys3d.registry.declared_records import Subject
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.rights import of_user
 from mys3d.registry.transaction import Overlay, Reader
@@ -192,7 +193,7 @@ def _left_behind(reader: Reader, planner: Planner) -> Iterator[Step]:
     digests of names, and a cluster may have a million keys, so those are sought among the keys of declared users.
     """
     known = set(memory_of(reader).known)
-    removed = {each.subject for each in declared.records(reader) if each.is_removed}
+    removed = {each.subject for each in declared_records.records(reader) if each.is_removed}
     removed_keys: dict[str, list[AccessKey]] = {}  # by the user who has them now
     for name in sorted(each.name for each in removed if each.table == "keys"):
         if (key := queries.credential(reader, AccessKey(name))) is not None:
@@ -278,6 +279,7 @@ async def _save_secrets(ports: Ports, vault: Vault, state: State, since: int, sa
     """Hand over the random secrets of the keys that were made after revision `since`, by whichever node."""
     for key in (each for each in state.things if isinstance(each, Key) and not each.secret):
         view = ports.registry.view()
-        record, stored = declared.record(view, Subject("keys", key.name)), queries.credential(view, AccessKey(key.name))
+        record = declared_records.record(view, Subject("keys", key.name))
+        stored = queries.credential(view, AccessKey(key.name))
         if record is not None and record.created_in > since and stored is not None and stored.user == record.identity:
             await save(key, vault.open(stored.access_key, stored.sealed_secret))

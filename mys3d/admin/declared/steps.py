@@ -32,10 +32,9 @@ from mys3d.model.access import DISABLED, Credential, Rights
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, UserId
 from mys3d.policy.minio import is_same_text, parse_policy
-from mys3d.policy.ready_made import DENIAL
 from mys3d.policy.ready_made import title_of as title_of_policy
 from mys3d.ports import Ports
-from mys3d.registry import declared, import_marks, queries
+from mys3d.registry import declared, declared_records, import_marks, queries
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import (
     ChangeKey,
@@ -45,7 +44,8 @@ from mys3d.registry.commands import (
     Replacement,
     ReplaceSecrets,
 )
-from mys3d.registry.declared import ApplyDeclared, Change, Managed, Record, Subject
+from mys3d.registry.declared import ApplyDeclared, Change, Managed
+from mys3d.registry.declared_records import Record, Subject
 from mys3d.registry.import_marks import Item
 from mys3d.registry.import_steps import fingerprint_of
 from mys3d.registry.rights import changed, of_group, of_user
@@ -54,6 +54,10 @@ from mys3d.registry.transaction import Reader
 
 TABLES: Final = {Bucket: "buckets", Policy: "policies", Group: "groups", User: "users", Key: "keys", Target: "targets"}
 _DIGEST_BYTES: Final = 16
+# Disabling a user by hand replaces this text, so a later revision can tell who did it last.
+_DENIAL: Final = json.dumps(
+    {"Version": "2012-10-17", "Statement": [{"Sid": "Undeclared", "Effect": "Deny", "Action": "*", "Resource": "*"}]}
+)
 
 
 @dataclass(slots=True)
@@ -98,7 +102,7 @@ class Planner:
 
     def subjects(self, reader: Reader) -> list[Subject]:
         """All that need a look. Access is taken away first, and a bucket is opened last."""
-        records = list(declared.records(reader))
+        records = list(declared_records.records(reader))
         gone = [each for each in records if replace(each.subject, setting="") not in self.things]
         left = [each for each in gone if not each.is_removed]
         renamed = [each.subject for each in left if self._new_entry(reader, each)]  # once that entry has its record
@@ -125,12 +129,12 @@ class Planner:
             policy = policy_of_key(calls.CreateKey(wanted.user, wanted.buckets, wanted.only))
         except Rejected:  # its step reports that
             return False
-        record = declared.record(reader, subject)
+        record = declared_records.record(reader, subject)
         sets_limits = bool(policy) or (record is not None and record.has_limits)
         return not sets_limits or policy == key.policy or not risks.widens_key(key.policy, policy)
 
     def step(self, reader: Reader, subject: Subject) -> Step:
-        step = Step(subject, declared.record(reader, subject))
+        step = Step(subject, declared_records.record(reader, subject))
         match self.things.get(replace(subject, setting="")):
             case None:
                 self._remove(reader, step)
@@ -182,7 +186,8 @@ class Planner:
 
     def _setting(self, reader: Reader, step: Step, thing: Bucket) -> None:
         name, declares = step.subject.setting, step.subject.setting in self._settings[thing.name]
-        bucket, whole = queries.bucket(reader, thing.name), declared.record(reader, Subject("buckets", thing.name))
+        bucket = queries.bucket(reader, thing.name)
+        whole = declared_records.record(reader, Subject("buckets", thing.name))
         if bucket is None or not (declares or step.before):
             step.after = step.before
             return
@@ -271,8 +276,8 @@ class Planner:
         holder, former = of_user(user_id), _same(former, user_id)
         before = queries.rights(reader, holder) or NONE
         after = self._with_rights(reader, step, holder, before, former, wanted.policies, wanted.groups)
-        if DISABLED in dict(after.inline):
-            is_ours = former is not None and former.is_disabled
+        if (denial := dict(after.inline).get(DISABLED)) is not None:
+            is_ours = former is not None and former.is_disabled and denial == _DENIAL
             step.note("user", "disabled", "enabled", is_kept=not is_ours)
             if is_ours:
                 after = _edit(reader, holder, after, calls.ChangeRights(detach=(DISABLED,)))
@@ -360,7 +365,7 @@ class Planner:
         """A user's own key gets another name when the case of the user's name changes. The digests ignore the case."""
         if self._given is None:
             self._given = {}
-            for record in declared.records(reader):
+            for record in declared_records.records(reader):
                 for each in record.secrets:
                     self._given.setdefault(each, set()).add(record.subject.name)
         return bool(self._given.get(secret, set()) - {wanted.name})
@@ -447,7 +452,7 @@ def _disabling(reader: Reader, step: Step, former: Record) -> Iterator[Change]:
     holder = of_user(UserId(former.identity))
     rights = queries.rights(reader, holder) or NONE
     if DISABLED not in dict(rights.inline):
-        yield edited(reader, holder, rights, calls.ChangeRights(attach=(DISABLED,), text=DENIAL))
+        yield edited(reader, holder, rights, calls.ChangeRights(attach=(DISABLED,), text=_DENIAL))
 
 
 def _is_there(reader: Reader, record: Record) -> bool:

@@ -26,7 +26,7 @@ from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.errors import Rejected, Unavailable
 from mys3d.model.access import DISABLED
 from mys3d.model.locks import LockRules, Mode
-from mys3d.registry import declared, invariants, queries
+from mys3d.registry import declared, declared_records, invariants, queries
 from mys3d.registry.commands import LockBucket, SetTrash
 from mys3d.registry.documents import POLICY
 from mys3d.registry.lifecycle import LIFECYCLE
@@ -160,7 +160,8 @@ class History:
         self.dead |= before.working - after.working
 
     def _is_new(self, bucket: str, revision: int) -> bool:
-        return declared.record(self.ports.registry.view(), declared.Subject("buckets", bucket)).created_in == revision
+        subject = declared_records.Subject("buckets", bucket)
+        return declared_records.record(self.ports.registry.view(), subject).created_in == revision
 
     async def apply(self, state: State, stops_at: int = 0, gate: trio.Event | None = None) -> None:
         ports, vault = self.random.choice(self.nodes)

@@ -65,7 +65,6 @@ class _Unmanaged:
     """The registry's state as a node without the switch would see it if it did not look."""
 
     managed = staticmethod(lambda _: declared.Managed(1))
-    record = staticmethod(declared.record)
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ from mys3d.admin.access import rights, users
 from mys3d.admin.declared.settings import SETTINGS
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
+from mys3d.minio import account
 from mys3d.model.access import DISABLED
 from mys3d.model.acl import ALL_USERS, Grant, Permission, PublicAccessBlock
 from mys3d.model.buckets import BucketConfiguration
@@ -305,6 +306,31 @@ async def test_a_pending_change_of_a_declared_schedule_is_reported(node: Node) -
     for revision in (1, 2):
         done = await revise(node, revision, content)
         assert left_as_it_is(done) == [("snapshots", "about to become none", "3 daily locked for 2d")]
+
+
+@pytest.mark.parametrize("was_enabled_meanwhile", [False, True])
+@pytest.mark.parametrize("kind", ["key", "user"])
+async def test_what_was_removed_and_also_disabled_by_hand_stays_disabled(
+    node: Node, kind: str, was_enabled_meanwhile: bool
+) -> None:
+    ports = node[0]
+
+    async def switch(*, is_wanted: bool) -> None:
+        if kind == "user":
+            await account.enable(ports, user=queries.user_named(ports.registry.view(), "app"), is_wanted=is_wanted)
+        else:
+            state = calls.KeyState.ENABLED if is_wanted else calls.KeyState.DISABLED
+            await users.change_key(ports, calls.ChangeKey("app", state=state))
+
+    await revise(node, 1, APP)
+    await revise(node, 2, {})
+    if was_enabled_meanwhile:
+        await switch(is_wanted=True)
+    await switch(is_wanted=False)
+    done = await revise(node, 3, APP, "3 enable users.app", "3 enable keys.app")
+    assert left_as_it_is(done) == [(kind, "disabled", "enabled")] and secret(node) is None
+    await switch(is_wanted=True)
+    assert secret(node) == "first-secret"
 
 
 async def test_a_removed_key_returns_with_the_secret_that_it_got_by_hand(node: Node) -> None:
