@@ -85,14 +85,23 @@ async def test_a_key_that_a_client_wrote_or_deleted_stays_as_it_is(move, is_vers
     assert list(differences) == (["a"] if before or old.state() else [])
 
 
-async def test_an_object_that_was_left_out_arrives_once_that_of_the_client_is_deleted(move):
+@pytest.mark.parametrize("was_imported", [False, True])
+async def test_an_object_that_was_left_out_arrives_after_a_deletion_only_if_its_key_was_never_imported(
+    move, was_imported
+):
     move.old.documents = {}
+    if was_imported:
+        move.old.put("a", b"first", is_null=True)
     await move.run()
     await move.s3("PUT", "/a", b"mine")
     move.old.put("a", b"theirs", is_null=True)
     assert list(await move.run()) == ["a"] and (await move.s3("GET", "/a")).body == b"mine"
     await move.s3("DELETE", "/a")
-    assert await move.run() == {} and (await move.s3("GET", "/a")).body == b"theirs"
+    differences = await move.run()
+    if was_imported:
+        assert list(differences) == ["a"] and not move.versions("a")
+    else:
+        assert not differences and (await move.s3("GET", "/a")).body == b"theirs"
 
 
 async def test_tags_of_a_client_protect_their_version_and_its_own_objects_are_differences(move):
