@@ -18,6 +18,8 @@ DAYS_COUNT: Final = 365
 SETTLED_DAY: Final = 60  # by then every rule removes as much as is added
 REPOSITORY, LOGS = "backups", "logs"
 SNAPSHOTS_COUNT: Final = 14
+# One pack of restic holds half of this small repository, so a prune can reach the default threshold of the alarm.
+ALARM_PERCENT: Final = 90
 BACKUPS_COUNT: Final = 7
 LOGS_COUNT: Final = 20  # each day
 LOG_DAYS: Final = 10
@@ -53,8 +55,8 @@ class Year:
         self.restic = Restic(restic, home, self.machine, REPOSITORY, self.keys)
         self.restic.run("init")
         self.restic.back_up_and_prune(self.documents)
-        lock = f"{SNAPSHOTS_COUNT}d"
-        self.say("snapshot", "schedule", REPOSITORY, "--daily", SNAPSHOTS_COUNT, "--lock-daily", lock, "--yes")
+        locked = "--daily", SNAPSHOTS_COUNT, "--lock-daily", f"{SNAPSHOTS_COUNT}d", "--alarm", ALARM_PERCENT
+        self.say("snapshot", "schedule", REPOSITORY, *locked, "--yes")
         schedule = "--at", BACKUP_AT, "--keep", BACKUPS_COUNT, "--verify-every", "7d"
         self.say("backup", "schedule", "set", self.destination, *schedule)
         for path, body in {LOGS: "", f"{LOGS}?versioning": VERSIONING, f"{LOGS}?lifecycle": RULES}.items():
