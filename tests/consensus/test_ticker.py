@@ -321,10 +321,10 @@ async def test_the_only_member_trims_its_log_after_the_last_entry_was_applied(cl
     assert looked_after[-1] == node.raft.log.first_index == applied.index
 
 
-async def test_the_only_member_notices_damage_that_a_read_has_found(cluster, builders, autojump_clock):
+async def test_the_only_member_notices_damage_that_a_read_has_found(builders, autojump_clock):
     with pytest.RaisesGroup(pytest.RaisesExc(StoreDamaged, match="rot"), flatten_subgroups=True):
         async with trio.open_nursery() as nursery:
-            own = type(cluster)(nursery)
+            own = builders.Cluster(nursery, sync=builders.at_once)
             node = await idle_single_node(own, builders)
             own.rows[node.node].damage = Unavailable("rot")
             await trio.sleep(1.1 * limits.store_damage_look_seconds)
