@@ -259,7 +259,10 @@ def _load(files: Files) -> _Stored:
     except OSError as error:
         raise Unavailable(f"{NAME} of this node cannot be read: {error}") from error
     except (msgspec.DecodeError, ValueError) as error:
-        advice = "copy it from a mirror in which it is whole, or else remove it when all disks are mounted"
+        advice = (
+            "copy it from a mirror in which it is whole, or else remove it when all disks are mounted; the node then "
+            "forgets the disks that were added, and `mys3d disk add --force` takes each back with its data"
+        )
         raise Unavailable(f"{files.locate(NAME)} is damaged: {error}; {advice}") from error
     if not 1 <= stored.format <= FORMAT:
         raise Unavailable(f"{NAME} of this node has format {stored.format}, this program reads up to {FORMAT}")

@@ -97,6 +97,7 @@ def test_a_damaged_roster_is_refused(files: Folder, text: bytes) -> None:
     with pytest.raises(Unavailable) as refusal:
         Roster(files)
     assert str(refusal.value).startswith(f"{files.path / NAME} is damaged")
+    assert "`mys3d disk add --force`" in str(refusal.value)
 
 
 def test_a_roster_of_a_later_format_is_refused(files: Folder) -> None:
