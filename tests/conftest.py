@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 import hypothesis
 import pytest
 import structlog
+import trio
 
 if TYPE_CHECKING:
     from xdist.remote import Producer
@@ -144,6 +145,17 @@ def logs_as_they_were() -> Iterator[None]:
 def own_notes(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Nodes of the tests are not noted where this machine notes its own."""
     os.environ["MYS3D_STATE"] = str(tmp_path_factory.mktemp("state"))
+
+
+@pytest.fixture
+def no_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The work of Trio's threads is done in the loop: `autojump_clock` would jump while a thread works."""
+
+    async def run_sync(work, *arguments, **_):
+        await trio.lowlevel.checkpoint()
+        return work(*arguments)
+
+    monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
 
 
 @pytest.fixture

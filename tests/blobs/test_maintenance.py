@@ -31,6 +31,7 @@ async def test_the_store_compacts_by_itself_and_reads_go_on(
         assert blobs.usage().blobs_count == len(living)
 
 
+@pytest.mark.usefixtures("no_threads")
 async def test_compaction_waits_for_the_window_and_does_not_rest_in_it(
     open_store: Callable[[], BlobStore], new_blob: Write, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -23,11 +23,7 @@ BLOB = BlobRef(digest_of(DATA), len(DATA))
 
 
 @pytest.fixture(autouse=True)
-def small_steps(monkeypatch):
-    async def on_the_loop(work, *arguments):
-        return work(*arguments)
-
-    monkeypatch.setattr(trio.to_thread, "run_sync", on_the_loop)  # virtual time would jump while a thread works
+def small_steps(monkeypatch, no_threads):
     for name in ("hash_batch_bytes", "chain_segment_bytes_max"):
         monkeypatch.setattr(limits, name, STEP)
     monkeypatch.setattr(limits, "chain_bytes_min", STEP // 4)

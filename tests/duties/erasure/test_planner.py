@@ -19,21 +19,10 @@ from mys3d.registry.commands import ChangeSettings, ReportShards, UpdateMember
 from tests.coding import add_disks, content, directory_id, place, put_coded, rotating
 from tests.grid import Grid, add_node, join, node_id
 
-pytestmark = pytest.mark.usefixtures("at_once")
+pytestmark = pytest.mark.usefixtures("no_threads")
 slow = pytest.mark.slow
 LOOK = limits.planning_seconds + 1
 DEAD = 60 + 2 * LOOK
-
-
-@pytest.fixture
-def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A thread and a clock that jumps do not go together."""
-
-    async def run_sync(work, *arguments, **_):
-        await trio.lowlevel.checkpoint()
-        return work(*arguments)
-
-    monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
 
 
 @pytest.fixture
