@@ -16,10 +16,9 @@ from mys3d.model.shards import FailureDomains
 from mys3d.registry import invariants, queries
 from mys3d.registry.commands import ChangeSettings
 from tests.coding import absent_shards, content, directory_id, put_coded, start_shard_repair
-from tests.duties.erasure.test_planner import at_once  # noqa: F401 # a fixture
 from tests.harness.waiting import until
 
-pytestmark = [pytest.mark.campaign, pytest.mark.usefixtures("at_once")]
+pytestmark = [pytest.mark.campaign, pytest.mark.usefixtures("no_threads")]
 
 SHAPES = {  # the terabytes of each disk of each machine
     "1x4": [[4] * 4],
