@@ -18,7 +18,7 @@ from packaging.requirements import Requirement
 from tests.clients.cache import NotInstallable, conda
 
 ROOT = Path(__file__).resolve().parent.parent
-TEST_TOOLS = ("hypothesis", "promql-parser", "pytest", "pytest-trio", "pytest-xdist", "pyyaml")
+TEST_TOOLS = ("hatchling", "hypothesis", "promql-parser", "pytest", "pytest-trio", "pytest-xdist", "pyyaml")
 LEFT_OUT = ("browser", "clients", "system", "yardstick", "campaigns", "outside", "proxies")
 # These compare mys3d with the model of S3 in the locked botocore, which grows with each release, or with
 # the usage lines of the locked Click.

@@ -8,7 +8,8 @@ import pytest
 from bench.small import cpu_seconds, least, line, paired, parse
 
 
-def test_the_cpu_of_a_process_is_that_of_the_kernel() -> None:
+def test_the_cpu_of_a_process_is_that_of_the_kernel(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bench.small.family_of", lambda pid: [pid])  # earlier tests may have left it children
     before = time.process_time()
     assert before <= cpu_seconds(os.getpid()) <= time.process_time()
 
