@@ -259,11 +259,7 @@ def _load(files: Files) -> _Stored:
     except OSError as error:
         raise Unavailable(f"{NAME} of this node cannot be read: {error}") from error
     except (msgspec.DecodeError, ValueError) as error:
-        advice = (
-            "copy it from a mirror in which it is whole, or else remove it when all disks are mounted; the node then "
-            "forgets the disks that were added, and `mys3d disk add --force` takes each back with its data"
-        )
-        raise Unavailable(f"{files.locate(NAME)} is damaged: {error}; {advice}") from error
+        raise Unavailable(Message("disks.damaged-list", path=files.locate(NAME), error=str(error))) from error
     if not 1 <= stored.format <= FORMAT:
         raise Unavailable(f"{NAME} of this node has format {stored.format}, this program reads up to {FORMAT}")
     return replace(stored, directories=directories)

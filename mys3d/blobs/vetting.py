@@ -85,10 +85,12 @@ def _examine(directories: BlobDirectories, given: Path, replaced: Path | None) -
         _refuse_content(folder)
         if folder != replaced and directories.roster.removed_at(folder) is None:
             _refuse_content(given, BLOBS)
-    if space.disk_room_bytes < record_bytes(limits.blob_bytes_max):
+    has_blobs = found is not None and bool(list_volumes(folder))
+    needs_room = replaced is not None or not has_blobs  # a disk that is added for its blobs may be full
+    if needs_room and space.disk_room_bytes < record_bytes(limits.blob_bytes_max):
         raise Rejected(Reason.STILL_NEEDED, Message("disks.too-small", path=folder, bytes=space.free_bytes))
     doubts = _doubts_of_disk(directories, folder, disk, replaced)
-    if found is not None and list_volumes(folder):
+    if has_blobs:
         doubts.append(Message("disks.unknown-blobs", path=folder))
     return replace(new, doubts=tuple(doubts))
 

@@ -22,6 +22,27 @@ async def test_an_added_disk_stays_and_counts_once_when_it_is_configured(machine
             assert (machine.holders(1), machine.directory("b").capacity_bytes) == (["a", "b"], 1234)
 
 
+@pytest.mark.parametrize("full", [set(), {"b"}])
+async def test_a_disk_that_the_roster_has_forgotten_is_added_again_with_its_blobs(
+    machine: Machine, full: set[str]
+) -> None:
+    async with machine.started("a", copies_count=1) as blobs:
+        await blobs.disks.add(machine.path("b"))
+        await machine.fill(COUNT)
+        holders = [machine.holders(number) for number in range(COUNT)]
+    assert ["b"] in holders
+    (machine.root / "data" / "directories.json").unlink()
+    machine.full = full
+    async with machine.started("a", copies_count=1) as blobs:
+        with pytest.raises(Rejected, match="another node"):
+            await blobs.disks.add(machine.path("b"))
+        await blobs.disks.add(machine.path("b"), insists=True)
+    async with machine.started("a", copies_count=1) as blobs:
+        assert [machine.holders(number) for number in range(COUNT)] == holders
+        for number in range(COUNT):
+            assert await blobs.read(name_of(number), 0, len(data_of(number))) == data_of(number)
+
+
 async def test_a_removal_outlasts_a_restart_and_ends_when_the_directory_is_empty(machine: Machine) -> None:
     folder = str(machine.folder("a"))
     async with machine.started("abc") as blobs:
