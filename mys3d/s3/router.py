@@ -3,7 +3,7 @@
 Law: every operation of S3 is known by name, so that an unsupported one is reported as such. A request that names a
 sub-resource is an operation on it, or it is refused: it never becomes the plain GET, PUT or DELETE of its path, which
 would read, overwrite or remove the wrong thing.
-Source: the S3 model of botocore 1.44.5 (116 operations) and the S3 API Reference for the marks it leaves out.
+Source: the S3 model of botocore 1.45.11 (119 operations) and the S3 API Reference for the marks it leaves out.
 """
 
 from collections.abc import Mapping
@@ -36,6 +36,7 @@ GET    bucket  GetBucketAcl acl
 GET    bucket  GetBucketAnalyticsConfiguration analytics id
 GET    bucket  ListBucketAnalyticsConfigurations analytics
 GET    bucket  GetBucketCors cors
+GET    bucket  GetBucketDefaultStorageClass default-storage-class
 GET    bucket  GetBucketEncryption encryption
 GET    bucket  GetBucketIntelligentTieringConfiguration intelligent-tiering id
 GET    bucket  ListBucketIntelligentTieringConfigurations intelligent-tiering
@@ -64,6 +65,7 @@ PUT    bucket  PutBucketAccelerateConfiguration accelerate
 PUT    bucket  PutBucketAcl acl
 PUT    bucket  PutBucketAnalyticsConfiguration analytics
 PUT    bucket  PutBucketCors cors
+PUT    bucket  PutBucketDefaultStorageClass default-storage-class
 PUT    bucket  PutBucketEncryption encryption
 PUT    bucket  PutBucketIntelligentTieringConfiguration intelligent-tiering
 PUT    bucket  PutBucketInventoryConfiguration inventory
@@ -116,6 +118,7 @@ POST   key     CreateMultipartUpload uploads
 POST   key     CompleteMultipartUpload uploadId ?partNumber
 POST   key     RestoreObject restore
 POST   key     SelectObjectContent select
+GET    key     GetPart uploadId partNumber part
 GET    key     ListParts uploadId ?partNumber
 GET    key     GetObjectAcl acl
 GET    key     GetObjectAnnotation annotation annotationName
@@ -148,7 +151,7 @@ _ALIASES: Final = frozenset(
 LISTENING: Final = {"service": "ListenNotification", "bucket": "ListenBucketNotification"}  # MinIO's, by level
 
 # Marks that distinguish two operations on one sub-resource. Anywhere else they are ordinary parameters.
-_PARAMETERS: Final = frozenset({"annotationName", "events", "id", "list-type"})
+_PARAMETERS: Final = frozenset({"annotationName", "events", "id", "list-type", "part"})
 # Parameters of object lists: their client would take a list of buckets for an empty list of objects.
 _OF_OBJECT_LISTS: Final = frozenset({"delimiter", "encoding-type", "list-type"})
 _COPY_SOURCE: Final = "x-amz-copy-source"

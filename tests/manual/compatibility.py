@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from mys3d.operations.refusals import UNBUILT
-from mys3d.s3.router import ROUTES
+from mys3d.s3.router import ROUTES, Route
 from mys3d.s3.table import TABLE
 from tests.operations.differences import ABSENT, ABSENT_FROM, BEYOND, OTHERWISE
 from tests.operations.s3_model import MODEL
@@ -125,7 +125,7 @@ def _operations() -> Iterator[str]:
         built = "yes" if route.name in TABLE else "no"
         if route.name in _ALWAYS_NOT_FOUND:
             built = "no, always 404"
-        yield f"| {route.name} | `{route.method} {_uri(route.name)}` | {built} |\n"
+        yield f"| {route.name} | `{route.method} {_uri(route)}` | {built} |\n"
 
 
 def _unbuilt() -> Iterator[str]:
@@ -137,10 +137,13 @@ def _unbuilt() -> Iterator[str]:
         yield f"| {', '.join(names)} | {reason} |\n"
 
 
-def _uri(name: str) -> str:
-    if name not in MODEL.operation_names:
-        return TABLE[name].uri  # the model describes neither forms nor our own requests
-    return str(MODEL.operation_model(name).http["requestUri"])
+def _uri(route: Route) -> str:
+    if route.name in MODEL.operation_names:
+        return str(MODEL.operation_model(route.name).http["requestUri"])
+    if route.name in TABLE:
+        return TABLE[route.name].uri  # the model describes neither forms nor our own requests
+    path = "/{Bucket}/{Key+}" if route.level == "key" else "/{Bucket}"  # newer than the locked botocore
+    return f"{path}?{'&'.join(name for name, _ in route.queries)}"
 
 
 def _absent() -> Iterator[str]:

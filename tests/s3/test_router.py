@@ -22,7 +22,8 @@ def go(method: str, url: str, **headers: str) -> str:
 
 def test_every_operation_of_the_model_is_known_by_name() -> None:
     assert len(MODEL.operation_names) == 116
-    assert set(MODEL.operation_names) == NAMES - {"PostObject", "ChangeReplica"}  # a browser form, and our own
+    newer = {"GetBucketDefaultStorageClass", "GetPart", "PutBucketDefaultStorageClass"}  # than the locked botocore
+    assert set(MODEL.operation_names) == NAMES - newer - {"PostObject", "ChangeReplica"}  # a browser form, and our own
 
 
 def example(row: Route) -> tuple[str, dict[str, str]]:
@@ -69,6 +70,10 @@ def test_an_alias_cannot_be_reached_and_hides_nothing() -> None:
         ("GET", "/bucket/?list-type=2", "ListObjectsV2"),
         ("GET", "/bucket?list-type=1", "ListObjects"),
         ("GET", "/bucket?prefix=a", "ListObjects"),
+        ("GET", "/bucket/key?part&uploadId=u&partNumber=1", "GetPart"),
+        ("GET", "/bucket/key?uploadId=u&partNumber=1", "ListParts"),
+        ("GET", "/bucket/key?part=1", "GetObject"),
+        ("PUT", "/bucket?default-storage-class", "PutBucketDefaultStorageClass"),
         ("GET", "/bucket?prefix=acl", "ListObjects"),
         ("GET", "/?prefix=a&max-buckets=2", "ListBuckets"),
         ("GET", "/bucket?id=7&annotationName=n", "ListObjects"),
