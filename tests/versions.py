@@ -30,6 +30,7 @@ OF_LOCKED_MODEL = (
     "tests/operations/test_model.py",
     "tests/operations/test_storing.py::test_every_storage_class_of_s3_is_known",
     "tests/s3/test_checksums.py::test_every_algorithm_of_the_model_is_known",
+    "tests/s3/test_json_documents.py::test_json_means_what_botocore_makes_of_it[encryption",
     "tests/s3/test_location.py::test_the_regions_are_those_that_botocore_lists",
     "tests/s3/test_router.py::test_every_operation_of_the_model_is_known_by_name",
 )
