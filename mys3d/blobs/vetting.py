@@ -86,12 +86,14 @@ def _examine(directories: BlobDirectories, given: Path, replaced: Path | None) -
         if folder != replaced and directories.roster.removed_at(folder) is None:
             _refuse_content(given, BLOBS)
     has_blobs = found is not None and bool(list_volumes(folder))
-    needs_room = replaced is not None or not has_blobs  # a disk that is added for its blobs may be full
-    if needs_room and space.disk_room_bytes < record_bytes(limits.blob_bytes_max):
+    is_full = space.disk_room_bytes < record_bytes(limits.blob_bytes_max)
+    if is_full and (replaced is not None or not has_blobs):  # a disk that is added for its blobs may be full
         raise Rejected(Reason.STILL_NEEDED, Message("disks.too-small", path=folder, bytes=space.free_bytes))
     doubts = _doubts_of_disk(directories, folder, disk, replaced)
     if has_blobs:
         doubts.append(Message("disks.unknown-blobs", path=folder))
+    if is_full:
+        doubts.append(Message("disks.added-full", path=folder))
     return replace(new, doubts=tuple(doubts))
 
 

@@ -34,6 +34,8 @@ async def test_a_disk_that_the_roster_has_forgotten_is_added_again_with_its_blob
     (machine.root / "data" / "directories.json").unlink()
     machine.full = full
     async with machine.started("a", copies_count=1) as blobs:
+        doubts = (await blobs.disks.inspect(machine.path("b"))).doubts
+        assert any(doubt.is_a("disks.added-full") for doubt in doubts) == bool(full)
         with pytest.raises(Rejected, match="another node"):
             await blobs.disks.add(machine.path("b"))
         await blobs.disks.add(machine.path("b"), insists=True)

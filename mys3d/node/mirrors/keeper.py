@@ -282,7 +282,8 @@ class Keeper:
         try:
             self.listed = self._changes.change(_bounded(wanted), removed)
         except TooFewDisks as error:
-            text = f"{error}, so this node stops; what was acknowledged is on its disks. Mount them, and start it again"
+            advice = "Mount them, or free some space on those that are full, and start it again"
+            text = f"{error}, so this node stops; what was acknowledged is on its disks. {advice}"
             self.failure = OSError(errno.EIO, text)
             raise self.failure from error
         except OSError as error:  # too many open files: the node starts again within its process
