@@ -84,6 +84,7 @@ async def test_a_steady_flow_of_requests_does_not_put_off_the_check(tmp_path, mo
 def test_tables_count_as_cached_only_if_all_their_pages_are(tmp_path, monkeypatch):
     (tmp_path / "1.sst").write_bytes(bytes(limits.MIB + 10))
     cached_bytes = limits.MIB + 10
+    monkeypatch.setattr(os, "RWF_NOWAIT", 8, raising=False)  # some builds of Python lack it
     monkeypatch.setattr(os, "preadv", lambda _, rooms, start, __: min(len(rooms[0]), cached_bytes - start))
     assert are_tables_cached(tmp_path)
     cached_bytes -= 1
