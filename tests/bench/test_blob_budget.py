@@ -18,7 +18,7 @@ def test_each_column_is_the_median_of_its_own_kind() -> None:
 
 @pytest.mark.slow
 def test_a_tiny_run_measures_every_step() -> None:
-    command = [sys.executable, "-m", "bench.blob_budget", "--blobs=8"]
+    command = [sys.executable, "-m", "bench.blob_budget", "--blobs=200"]  # CPU time comes in ticks of 10 ms
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     if "name a directory on each disk" in done.stderr:
         pytest.skip(done.stderr.strip())
