@@ -97,11 +97,12 @@ def test_any_error_fails_the_run_unless_it_was_allowed(store: TinyStore, mys3d: 
 def test_a_run_is_compared_with_an_earlier_one(store: TinyStore, tmp_path: Path, mys3d: Any) -> None:
     assert mys3d("bench", "head", *place(store), *QUICK, "--out", str(tmp_path)).exit_code == 0
     words = ["bench", "head", *place(store), *QUICK, "--compare", str(tmp_path / "result.json")]
-    assert mys3d(*words, "--tolerance", "100%").exit_code == 0
     found = json.loads((tmp_path / "result.json").read_text())
-    for slice_ in found["rows"][0]["row"]["slices"]:
-        slice_["requests_count"] *= 100
+    for slice_ in found["rows"][0]["row"]["slices"]:  # so far from any run that the machine's load cannot matter
+        slice_["requests_count"] *= 1_000_000
+        slice_["server_cpu_seconds"] = {}
     (tmp_path / "result.json").write_text(json.dumps(found))
+    assert mys3d(*words, "--tolerance", "100%").exit_code == 0
     result = mys3d(*words)
     assert result.exit_code == 8
     assert "head 1K x 2 tiny: WORSE: ops/s x 0.0" in result.stdout
