@@ -169,7 +169,7 @@ def _sub_resources(request: Request) -> tuple[str, ...]:
     """
     pairs = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in request.pairs]
     marks = MARKS.intersection([name for name, _ in pairs])
-    if request.method != "GET" or "uploadId" not in marks:
+    if request.method != "GET" or not {"uploadId", "partNumber"} <= marks:
         marks -= {"part"}  # it selects only GetPart, and applications add it to their links
     uncovered = marks - SIGNED
     if uncovered and marks != _LISTS:

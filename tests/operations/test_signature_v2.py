@@ -155,7 +155,7 @@ async def test_a_refusal_says_what_is_missing_and_what_helps(bucket: Client) -> 
     assert (await bucket("HEAD", "/photos")).status == 200
 
 
-@pytest.mark.parametrize("name", ["GetObject", "PutObject", "UploadPart"])
+@pytest.mark.parametrize("name", ["GetObject", "PutObject", "UploadPart", "ListParts"])
 async def test_a_link_may_have_a_parameter_part_of_its_own(bucket: Client, name: str) -> None:
     request = signed(bucket, next(row for row in ROUTES if row.name == name), in_link)
     assert await meant_and_believed(bucket, replace(request, raw_query=request.raw_query + b"&part=1")) == name
