@@ -13,6 +13,7 @@ from mys3d.cli.access import profile as commands
 from mys3d.cli.admin_client import first_certificate
 from mys3d.cli.failure import Exit
 from mys3d.testing.server import Server
+from tests.harness.waiting import eventually
 from tests.system.conftest import s3_client
 from tests.system.machines import suggested
 
@@ -83,6 +84,7 @@ def test_another_key_has_only_its_permissions_and_follows_its_rotation(mys3d: An
     assert mys3d("user", "attach", "ann", "own", "--file", "-", "--profile", "nas", given=policy).exit_code == 0
     assert mys3d("key", "rotate", key["access_key"], "--profile", "ann").exit_code == 0
     assert profiles.read_profile("ann").secret_key != key["secret_key"]
+    eventually(lambda: mys3d("status", "--profile", "nas").exit_code == 0, 60, "the new node has checked its copies")
     assert [mys3d(word, "--profile", "ann").exit_code for word in ("status", "token")] == [0, Exit.DENIED]
 
     mys3d("key", "disable", key["access_key"], "--profile", "nas")
